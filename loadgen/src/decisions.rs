@@ -13,7 +13,7 @@ use crate::error::LoadResult;
 use crate::target::Target;
 use crate::workload::{Random, YUAN, account_id};
 use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_credit::sample::{self, SampleRng};
 use fen_credit::{Decider, FileError, Model, Policy};
 use fen_ledger::{AccountId, EVENTS_MAX};
@@ -129,7 +129,7 @@ impl Applicants {
         let mut mismatches = Vec::new();
         for chunk in cases.chunks(LOANS_MAX) {
             let ids = chunk.iter().map(|case| Case::derive_id(&self.id(*case), "loan")).collect();
-            for (case, found) in chunk.iter().zip(target.connection().run_report(question::Loans(ids))?) {
+            for (case, found) in chunk.iter().zip(target.connection().run_report(report_query::Loans(ids))?) {
                 let actual = found.map(|loan| (loan.account_id, loan.drawn.0));
                 if actual != Some((self.account(*case).to_string(), i128::from(self.amount(*case)))) {
                     mismatches.push(format!(

@@ -15,7 +15,7 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::receivables::status::ReceivableStatus;
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_ledger::{AccountId, Amount, Body, BusinessDate, Reply};
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -205,7 +205,7 @@ impl Expected {
         let mut mismatches = Vec::new();
         for (receivable, expected) in (0_u64..).zip(&self.held) {
             let id = self.assignments.receivable_id(receivable);
-            let found = target.connection().run_report(question::Receivables(vec![id]))?;
+            let found = target.connection().run_report(report_query::Receivables(vec![id]))?;
             let mut held: BTreeMap<u128, u64> = BTreeMap::new();
             for holding in found.into_iter().flatten().flat_map(|receivable| receivable.holdings) {
                 let (account, amount) = (holding.account_id.parse(), u64::try_from(holding.amount.0));

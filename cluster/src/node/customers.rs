@@ -14,7 +14,7 @@
 //! | `routing`, `protocol` | sends a client's request to the shards that it concerns |
 //! | `queries`, `name_search`, `changes` | serve those requests on a shard's leader |
 //! | `key_ring`, `key_exchange` | this node's keys; storing and fetching keys on other nodes |
-//! | `key_upkeep` | makes this node's keys match its replicas' records |
+//! | `key_sync` | makes this node's keys match its replicas' records |
 //! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
 //! | `local_file`, `migration` | the per-node file of earlier behaviour versions, and its import into the logs |
 //!
@@ -25,7 +25,7 @@ mod changes;
 pub(crate) mod key_archive;
 mod key_exchange;
 mod key_ring;
-mod key_upkeep;
+mod key_sync;
 mod local_file;
 mod migration;
 mod name_search;
@@ -63,7 +63,7 @@ pub(crate) struct NodeCustomers {
     keys_dir: PathBuf,
     /// Loaded on first use, and again after an error.
     keys: Arc<Mutex<Option<KeyRing>>>,
-    /// Wakes the key upkeep.
+    /// Wakes the key sync.
     keys_changed: Notify,
     local_file: Arc<LocalFile>,
     /// This site's log archive, if it has one.
@@ -182,7 +182,7 @@ impl Router {
 /// Maintains this node's keys and its local file until the node stops.
 pub(crate) async fn run(context: Arc<NodeContext>) {
     tokio::join!(
-        key_upkeep::run(&context).boxed(),
+        key_sync::run(&context).boxed(),
         local_file::synchronise(&context).boxed(),
         migration::run(&context).boxed()
     );

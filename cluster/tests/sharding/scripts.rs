@@ -77,7 +77,7 @@ impl Subject for Recorder<'_> {
         receivable(id: u128) -> Option<ReceivableView>;
         takings_loan(id: u128) -> Option<TakingsView>;
         loan_security(id: u128) -> Option<SecurityView>;
-        report(report: fen_json::report::Report) -> fen_json::report::ReportAnswers;
+        report(report: fen_json::report::Report) -> fen_json::report::ReportResults;
         deposit(account: AccountId) -> Option<DepositView>;
         loan_discrepancies() -> Vec<String>;
     }

@@ -7,7 +7,7 @@
 use crate::lending::{Cell, RowVisitor};
 use crate::text::{row, write};
 use crate::{ExportError, Selection, WrittenRecords};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
 use fen_json::responses::Minor;
 use fen_ledger::search::FOUND_MAX;
@@ -120,7 +120,7 @@ impl Selection {
         self.for_each_page(connection.as_ref(), &mut |accounts| {
             let mut count = 0;
             let deposits = connection
-                .run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
+                .run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
             for (account, deposit) in accounts.iter().zip(deposits) {
                 let Some(deposit) = deposit else { continue };
                 if deposit.closed_on.is_none() {
@@ -142,7 +142,7 @@ impl Selection {
         let mut records: BTreeMap<u128, CustomerResponse> = BTreeMap::new();
         let mut written = self.for_each_page(connection.as_ref(), &mut |accounts| {
             let agreements = connection
-                .run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?;
+                .run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?;
             for (account, agreement) in accounts.iter().zip(agreements) {
                 let id = account.id.get();
                 let customer = if id >> 64 == 0 { id } else { id >> 64 };

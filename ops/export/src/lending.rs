@@ -15,7 +15,7 @@ use crate::text::{row, write};
 use crate::{ExportError, Selection, WrittenRecords};
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::codes::EVENT_CODE;
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{AccountId, Code, LoanId, Period, Transfer, TransferSearch};
 use fen_terms::Day;
@@ -253,7 +253,7 @@ impl Selection {
         let first_draw = first_draws(connection.as_ref(), &self.ledger, &mut written)?;
         for loans in first_draw.chunks(LOANS_MAX) {
             let details = connection
-                .run_report(question::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
+                .run_report(report_query::Loans(loans.iter().map(|first_draw| first_draw.loan).collect()))?;
             let details =
                 details.into_iter().zip(loans).filter_map(|(loan, first_draw)| Some((loan?, first_draw)));
             let details: Vec<(LoanResponse, &FirstDraw)> = details.collect();

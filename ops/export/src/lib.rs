@@ -25,7 +25,7 @@ pub use text::{write_accounts, write_transfers};
 
 use clap::{Args, ValueEnum};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::{Json, Path as Place};
 use fen_ledger::export::{ExportLine, ExportRequest};
@@ -370,7 +370,7 @@ impl Selection {
             agreement.and_then(|agreement| agreement.customer).is_some_and(|customer| customer.shares_facts)
         };
         Ok(connection
-            .run_report(question::Rules(accounts.to_vec()))?
+            .run_report(report_query::Rules(accounts.to_vec()))?
             .into_iter()
             .map(has_consented)
             .collect())

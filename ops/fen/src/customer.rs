@@ -15,7 +15,7 @@ use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::{Amount, LedgerCode};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
 use fen_json::reply::JsonResponse as _;
@@ -196,7 +196,7 @@ fn agreed(
     connection: &dyn Connection,
     accounts: &[Account],
 ) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
-    Ok(connection.run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?)
+    Ok(connection.run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
 
 fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
@@ -250,7 +250,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         rules = agreed(connection.as_ref(), &accounts)?;
     }
     let deposits =
-        connection.run_report(question::Deposits(accounts.iter().map(|account| account.id).collect()))?;
+        connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;
     let deposits = deposits.into_iter().flatten().collect();
     let mut loans = Vec::new();
     for account in &accounts {

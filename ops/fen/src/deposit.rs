@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::sweep;
 use fen_book::{AccountId, Amount, TransferId};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::SweepView;
 use fen_json::agreements::product_from_file;
 use fen_json::product_values::read_deposit_product;
@@ -261,7 +261,7 @@ fn set_value_date(
 ) -> Result<CommandOutcome, Failure> {
     let account_id = AccountId::new(account);
     let action = |correction| AgreementAction::ValueTransfer { transfer_id, value_on, correction };
-    let deposit = connection.run_report(question::Deposits(vec![account_id]))?.pop().flatten();
+    let deposit = connection.run_report(report_query::Deposits(vec![account_id]))?.pop().flatten();
     if deposit.is_some_and(|deposit| deposit.product_version > 1) {
         // Only the ledger knows the rates of earlier product versions.
         let outcome = fen_workflows::order::agree(connection, account, None, action(None))?;
@@ -276,7 +276,7 @@ fn set_value_date(
 
 fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
-    let Some(deposit) = connection.run_report(question::Deposits(vec![id]))?.pop().flatten() else {
+    let Some(deposit) = connection.run_report(report_query::Deposits(vec![id]))?.pop().flatten() else {
         return Err(Failure::rejected(translate!(
             "cli-deposit-account-is-not-deposit-account",
             account = print::id(account)

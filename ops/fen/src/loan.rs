@@ -15,7 +15,7 @@ use crate::order::to_json_line;
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_workflows::loan::{InstalmentView, Minor};
 
 /// Show a loan: status, risk class, amount owed and instalments.
@@ -102,7 +102,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let ledger = crate::order::account(connection, account)?.ledger.get();
-    let loans = connection.run_report(question::AccountLoans(AccountId::new(account)))?;
+    let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
     if json {
         print_stdout(&to_json_line(&loans)?)?;
         return Ok(Exit::Done);

@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use fen_book::{AccountId, Amount};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::receivables::ReceivableResponse;
 use fen_json::responses::Minor;
 use fen_terms::{Day, Percent};
@@ -180,7 +180,7 @@ fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
 }
 
 fn look_up(connection: &dyn Connection, receivable: u128) -> Result<Option<ReceivableResponse>, Failure> {
-    Ok(connection.run_report(question::Receivables(vec![receivable]))?.pop().flatten())
+    Ok(connection.run_report(report_query::Receivables(vec![receivable]))?.pop().flatten())
 }
 
 fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<ReceivableResponse, Failure> {
@@ -370,7 +370,7 @@ fn describe_status(document: &ReceivableResponse) -> String {
 
 fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     crate::order::account(connection, account)?;
-    let documents = connection.run_report(question::AccountReceivables(AccountId::new(account)))?;
+    let documents = connection.run_report(report_query::AccountReceivables(AccountId::new(account)))?;
     if json {
         print_stdout(&format!("{}\n", json!(documents)))?;
         return Ok(Exit::Done);

@@ -10,7 +10,7 @@ use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{AccountId, Amount, Code};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_terms::Day;
 use serde_json::json;
@@ -228,7 +228,7 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
 
 fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let ledger = account(connection, id)?.ledger.get();
-    let agreements = connection.run_report(question::Rules(vec![AccountId::new(id)]))?.pop().flatten();
+    let agreements = connection.run_report(report_query::Rules(vec![AccountId::new(id)]))?.pop().flatten();
     if json {
         print_stdout(&format!("{}\n", json!(agreements)))?;
         return Ok(Exit::Done);

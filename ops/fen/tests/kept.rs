@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[path = "kept/answers.rs"]
-mod answers;
+mod responses;
 #[path = "kept/commands.rs"]
 mod commands;
 #[path = "kept/customers.rs"]
@@ -17,7 +17,7 @@ mod recorded;
 mod standby;
 use crate::nodes;
 
-use answers::differences;
+use responses::differences;
 use nodes::{Nodes, fen};
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -186,21 +186,21 @@ def pay(nodes: Nodes, events: int, done: threading.Event) -> None:
     done.set()
 
 
-def disturb(kind: str, nodes: Nodes, relay: Relay, broker: Broker, receiver: Receiver, dice: random.Random) -> None:
+def disturb(kind: str, nodes: Nodes, relay: Relay, broker: Broker, receiver: Receiver, rng: random.Random) -> None:
     if kind == "relay":
         # In the middle of a transaction, if there is one to come.
         writes, until = broker.writes, time.monotonic() + 20
         while broker.writes == writes and time.monotonic() < until:
             time.sleep(0.001)
-        time.sleep(dice.uniform(0, 0.02))
+        time.sleep(rng.uniform(0, 0.02))
         relay.kill()
     elif kind == "node":
-        nodes.kill(dice.randint(1, 3))
+        nodes.kill(rng.randint(1, 3))
     else:
         one = broker if kind == "broker" else receiver
         switch = broker.set_down if kind == "broker" else lambda is_down: setattr(one, "is_down", is_down)
         switch(True)
-        time.sleep(dice.uniform(0.1, 1.0))
+        time.sleep(rng.uniform(0.1, 1.0))
         switch(False)
 
 
@@ -268,7 +268,7 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     asked = parser.parse_args()
     print(f"seed {asked.seed}", flush=True)
-    dice = random.Random(asked.seed)
+    rng = random.Random(asked.seed)
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder)
         nodes, broker, receiver = Nodes(asked.fen.resolve(), work), Broker({TOPIC: SHARDS, POSITIONS: 1}), Receiver()
@@ -282,8 +282,8 @@ def main() -> None:
             done = threading.Event()
             threading.Thread(target=pay, args=(nodes, asked.events, done), daemon=True).start()
             for turn in range(asked.kills):
-                time.sleep(dice.uniform(0.2, 1.0))
-                disturb(["relay", "broker", "receiver", "relay", "node"][turn % 5], nodes, relay, broker, receiver, dice)
+                time.sleep(rng.uniform(0.2, 1.0))
+                disturb(["relay", "broker", "receiver", "relay", "node"][turn % 5], nodes, relay, broker, receiver, rng)
             wait_until("all is paid", done.is_set)
             wait_until("all is delivered", relay.has_everything)
             events = judge(asked.events, read_kafka(broker), receiver)

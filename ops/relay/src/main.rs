@@ -36,7 +36,7 @@ use event::EventWriter;
 use feed::EventReader;
 use fen_api::Client;
 use state::{StateDir, read_position};
-use status::{StatusBoard, TargetStatus};
+use status::{StatusRegistry, TargetStatus};
 use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -110,7 +110,7 @@ struct Delivery {
     client: Client,
     source: String,
     dir: StateDir,
-    board: Arc<StatusBoard>,
+    statuses: Arc<StatusRegistry>,
 }
 
 /// Delivers events until a shutdown signal arrives.
@@ -123,8 +123,8 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
         feed::check_access(&client, &kafka.events, kafka.from.as_deref().unwrap_or("beginning")).await?;
     }
     let dir = StateDir::open(&config.state)?;
-    let board = Arc::new(StatusBoard::default());
-    metrics_endpoint::serve(config.watch_address, board.clone()).await?;
+    let statuses = Arc::new(StatusRegistry::default());
+    metrics_endpoint::serve(config.watch_address, statuses.clone()).await?;
     let (stop, stopped) = told::channel(false);
     let mut signals = [SignalKind::terminate(), SignalKind::interrupt()].map(signal);
     let signalled = async {
@@ -140,8 +140,8 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
             tokio::select! { () = tokio::time::sleep(STANDBY_POLL_INTERVAL) => {}, () = &mut signalled => return Ok(()) }
         }
     }
-    board.set_active(true);
-    let delivery = Delivery { config, client, source, dir, board };
+    statuses.set_active(true);
+    let delivery = Delivery { config, client, source, dir, statuses };
     let mut targets = JoinSet::new();
     delivery.start(&mut targets, &stopped).await?;
     tracing::info!(targets = targets.len(), "delivering");
@@ -168,7 +168,7 @@ impl Delivery {
         }
         #[cfg(feature = "kafka")]
         if let Some(kafka) = &self.config.kafka {
-            let status = self.board.add("kafka");
+            let status = self.statuses.add("kafka");
             let instance = self.dir.instance_id()?;
             let reader = self.reader(&kafka.events, "", status);
             targets.spawn(kafka::run(kafka.clone(), instance, reader, stopped.clone()));
@@ -203,7 +203,7 @@ impl Delivery {
             state::write_position(&dir, &position).map_err(io_error)?;
             position
         };
-        let status = self.board.add(&config.name);
+        let status = self.statuses.add(&config.name);
         let pages = self.reader(&config.events, &position, status.clone()).start();
         let dead_letters = DeadLetters::open(&dir).map_err(io_error)?;
         let endpoint = Endpoint::new(config)?;

@@ -1,7 +1,7 @@
 //! The metrics endpoint of a running relay: `/metrics` for Prometheus, and `/status` for `fen relay status`.
 
 use crate::error::RelayError;
-use crate::status::{RelayReport, StatusBoard, TargetReport};
+use crate::status::{RelayReport, StatusRegistry, TargetReport};
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
@@ -18,10 +18,10 @@ use tokio::net::TcpListener;
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Starts serving both endpoints for the lifetime of the process.
-pub(crate) async fn serve(address: SocketAddr, board: Arc<StatusBoard>) -> Result<(), RelayError> {
+pub(crate) async fn serve(address: SocketAddr, statuses: Arc<StatusRegistry>) -> Result<(), RelayError> {
     let bind_error = |error| RelayError::unreachable(format!("watch_address {address}: {error}"));
     let listener = TcpListener::bind(address).await.map_err(bind_error)?;
-    let (metrics, status) = (board.clone(), board);
+    let (metrics, status) = (statuses.clone(), statuses);
     let metrics = move || async move { ([(CONTENT_TYPE, "text/plain; version=0.0.4")], metrics.metrics()) };
     let status = move || async move {
         let report = serde_json::to_string(&status.report()).unwrap_or_default();

@@ -7,7 +7,7 @@ use crate::error::RelayError;
 use crate::event::{EventWriter, RelayEvent};
 use crate::feed::{self, EventReader};
 use crate::state::StateDir;
-use crate::status::StatusBoard;
+use crate::status::StatusRegistry;
 use crate::thresholds::ThresholdTracker;
 use crate::webhook::{DeadLetters, Endpoint};
 use std::io;
@@ -61,7 +61,7 @@ async fn replay_from(
     let mut reader = EventReader {
         writer: EventWriter::new(&source, webhook.events.clone()).per_shard(config.source_per_shard),
         marks: ThresholdTracker::new(client.clone(), &config.mark),
-        status: StatusBoard::default().add(&webhook.name),
+        status: StatusRegistry::default().add(&webhook.name),
         client,
         request,
     };

@@ -15,7 +15,7 @@ const LAG_SECONDS: u64 = 5;
 
 /// The status of all targets of this process.
 #[derive(Default)]
-pub(crate) struct StatusBoard {
+pub(crate) struct StatusRegistry {
     is_active: AtomicBool,
     targets: Mutex<Vec<Arc<TargetStatus>>>,
 }
@@ -67,7 +67,7 @@ fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl StatusBoard {
+impl StatusRegistry {
     /// Sets whether this process is delivering.
     pub(crate) fn set_active(&self, is_active: bool) {
         self.is_active.store(is_active, Ordering::Relaxed);

@@ -168,14 +168,14 @@ impl Webhook {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::StatusBoard;
+    use crate::status::StatusRegistry;
     use axum::Router;
     use axum::routing::post;
     use std::path::Path;
     use std::task::{Context, Waker};
 
     /// Returns a webhook with one attempt per event. Its endpoint responds with the status in the event's body.
-    async fn webhook(dir: &Path, board: &StatusBoard) -> Webhook {
+    async fn webhook(dir: &Path, statuses: &StatusRegistry) -> Webhook {
         let respond = |body: String| std::future::ready(body.parse::<StatusCode>().unwrap());
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (address, secret) = (listener.local_addr().unwrap(), dir.join("secret"));
@@ -191,7 +191,7 @@ mod tests {
             pacing: Pacing::new(config.parallel),
             dir: dir.to_owned(),
             dead_letters: DeadLetters::open(dir).unwrap(),
-            status: board.add("shop"),
+            status: statuses.add("shop"),
             config,
         }
     }
@@ -206,8 +206,8 @@ mod tests {
 
     #[tokio::test]
     async fn overload_slows_the_whole_endpoint() {
-        let (dir, board) = (tempfile::tempdir().unwrap(), StatusBoard::default());
-        let (webhook, backoff) = (webhook(dir.path(), &board).await, Duration::from_mins(10));
+        let (dir, statuses) = (tempfile::tempdir().unwrap(), StatusRegistry::default());
+        let (webhook, backoff) = (webhook(dir.path(), &statuses).await, Duration::from_mins(10));
         webhook.attempt(&event(500), backoff).await.unwrap_err();
         assert_eq!((is_ready(&webhook), webhook.pacing.parallel()), (true, 8));
         webhook.attempt(&event(429), backoff).await.unwrap_err();
@@ -218,14 +218,14 @@ mod tests {
 
     #[tokio::test]
     async fn gone_endpoint_is_disabled_and_loses_no_event() {
-        let (dir, board) = (tempfile::tempdir().unwrap(), StatusBoard::default());
-        let webhook = Arc::new(webhook(dir.path(), &board).await);
+        let (dir, statuses) = (tempfile::tempdir().unwrap(), StatusRegistry::default());
+        let webhook = Arc::new(webhook(dir.path(), &statuses).await);
         let sender = webhook.clone();
         let delivery = tokio::spawn(async move { sender.deliver(&event(410)).await });
-        while board.report().targets[0].failures == 0 {
+        while statuses.report().targets[0].failures == 0 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        assert_eq!(board.report().targets[0].trouble.as_deref(), Some(DISABLED));
+        assert_eq!(statuses.report().targets[0].trouble.as_deref(), Some(DISABLED));
         assert!(!is_ready(&webhook) && !delivery.is_finished());
         assert_eq!(webhook.dead_letters.count(), 0);
     }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Triggers every alert of `ops/alerts/fen.yml` and resolves it by its runbook: alerts.py FEN [--only NAME] [--show]
 
-A three-node cluster runs on loopback, with Prometheus and shortened alert durations (`watching.py`). For each alert, the
+A three-node cluster runs on loopback, with Prometheus and shortened alert durations (`monitoring.py`). For each alert, the
 script injects a real fault, waits until the alert fires, and runs the runbook's commands verbatim. All alerts must then
 clear. At the end, every acknowledged payment must be in the ledger.
 
@@ -29,8 +29,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from bank import ANNA, Bank, CheckFailed, Machine, enter, must, run_shell, until
+from monitoring import RULES
 from runbook import Page
-from watching import RULES
 
 FIRES_SECONDS, ENDS_SECONDS = 300.0, 300.0
 PLANTED = 0xFA11

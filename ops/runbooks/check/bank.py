@@ -23,7 +23,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from watching import Prometheus
+from monitoring import Prometheus
 
 if TYPE_CHECKING:
     from fen_client import Client, Transfer

@@ -9,7 +9,7 @@ use crate::i18n::MessageCatalog;
 use crate::route::{get, post};
 use crate::session::{Session, Site};
 use axum::Router;
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use maud::Markup;
 
@@ -25,7 +25,7 @@ async fn loans_with_letters(session: &Session, cases: &[&CollectionCase]) -> Vec
     let mut loans: Vec<u128> =
         cases.iter().filter(|case| case.overdue.0 > 0).map(|case| case.loan_id.0).collect();
     if !loans.is_empty() {
-        let query = question::TakingsLoans(loans.clone());
+        let query = report_query::TakingsLoans(loans.clone());
         let takings = session.query(move |books| books.run_report(query)).await.unwrap_or_default();
         loans.retain(|loan| takings.iter().flatten().all(|found| found.id.0 != *loan));
     }

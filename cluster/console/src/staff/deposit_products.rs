@@ -4,7 +4,7 @@ use crate::bank_settings::BankSettings;
 use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::shown::{currency, decimal};
 use serde_json::Value;
@@ -15,7 +15,7 @@ const CHOICES_MAX: usize = 50;
 fn load_deposit_products(
     connection: &dyn Connection,
 ) -> Result<Vec<DepositProductResponse>, ConnectionError> {
-    match connection.run_report(question::DepositProducts(())) {
+    match connection.run_report(report_query::DepositProducts(())) {
         // Nodes of earlier releases do not support this query.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),

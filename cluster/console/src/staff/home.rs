@@ -15,7 +15,7 @@ use fen_access::request::{AccessReply, ProposalView, Request};
 use fen_access::role::Permission;
 use fen_book::AccountId;
 use fen_book::batches::{BatchEntry, BatchState};
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::decisions::DecisionResponse;
 use fen_json::loan_reply::LoanSummary;
 use fen_json::report::sums;
@@ -129,7 +129,7 @@ async fn credit(session: &Session) -> Result<Markup, Error> {
 /// Returns the applications that a model referred for manual review. Nodes of an earlier release do not
 /// report them.
 async fn applications(session: &Session) -> Vec<DecisionResponse> {
-    let found = session.query(|connection| connection.run_report(question::ReferredDecisions(()))).await;
+    let found = session.query(|connection| connection.run_report(report_query::ReferredDecisions(()))).await;
     let mut found: Vec<DecisionResponse> = found.unwrap_or_default().into_iter().flatten().collect();
     found.sort_by_key(|decision| Reverse(decision.timestamp));
     found
@@ -150,7 +150,7 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
 
 /// Returns the loans on the watch list, with the currency of each loan's account.
 fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, ConnectionError> {
-    let mut loans: Vec<LoanSummary> = match connection.run_report(question::LoansToWatch(())) {
+    let mut loans: Vec<LoanSummary> = match connection.run_report(report_query::LoansToWatch(())) {
         // Nodes of an earlier release do not support this query.
         Err(ConnectionError::Rejected(_)) => return Ok(Vec::new()),
         found => found?.into_iter().flatten().collect(),

@@ -13,7 +13,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use fen_book::loan::order::Reschedule;
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::loan_queries::{LoanQuoteResponse, PreviewRequest, QuoteRequest};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
@@ -37,7 +37,7 @@ pub(super) async fn quote(session: Session, Path(loan_param): Path<String>, quer
     let (loan_id, on) = (path_id(&loan_param)?, show::query_day(&query, "on")?);
     let found = session.query(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
-        let quote = books.run_report(question::LoanQuote(QuoteRequest { loan_id, on }))?.pop().flatten();
+        let quote = books.run_report(report_query::LoanQuote(QuoteRequest { loan_id, on }))?.pop().flatten();
         Ok(quote.map(|quote| (view.ledger, quote)))
     });
     let (ledger, quote) =
@@ -82,7 +82,8 @@ pub(super) fn preview(
 ) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
     let missing = || FormError::of("", fill!(MessageCatalog::current().staff.no_loan, loan = id(loan_id)));
     let before = load_loan(books, loan_id)?.ok_or_else(missing)?;
-    let found = books.run_report(question::LoanPreview(PreviewRequest { loan_id, effective_on, change }))?;
+    let found =
+        books.run_report(report_query::LoanPreview(PreviewRequest { loan_id, effective_on, change }))?;
     let found = found.into_iter().flatten().next().ok_or_else(missing)?;
     let (field, message) = rejection(&found.status);
     let after = found.loan.ok_or_else(|| FormError::of(field, message))?;

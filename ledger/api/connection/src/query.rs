@@ -6,7 +6,7 @@ use fen_book::batches::{BatchEntry, Instructions, Which};
 use fen_book::loan::product::ProductId;
 use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
 use fen_json::loan_reply::LoanResponse;
-use fen_json::report::{Report, ReportAnswers, TypedReport, question};
+use fen_json::report::{Report, ReportResults, TypedReport, report_query};
 use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalanceLine};
 use fen_ledger::{
@@ -56,7 +56,7 @@ queries! {
     /// Transfers of any age, in the order of the ids.
     Transfers transfers(ids: Vec<TransferId>) -> Vec<Option<Transfer>>;
     /// The results of a [`Report`]. [`run_report`](#method.ask) returns them typed.
-    Report report(asked: Report) -> ReportAnswers;
+    Report report(asked: Report) -> ReportResults;
     /// The amounts moved by the given events of a loan.
     Moved moved(loan: LoanId, events: Vec<u128>) -> LoanEventAmounts;
     /// An account's transfers that match a filter.
@@ -144,7 +144,7 @@ impl dyn Connection + '_ {
         Ok(self.transfers(vec![id])?.pop().flatten())
     }
 
-    /// Runs a typed report, such as `question::Deposits(ids)`. Results are in the order of the ids, with
+    /// Runs a typed report, such as `report_query::Deposits(ids)`. Results are in the order of the ids, with
     /// `None` for an unknown id.
     ///
     /// # Errors
@@ -161,6 +161,6 @@ impl dyn Connection + '_ {
     /// # Errors
     /// See [`Connection::read`].
     pub fn loan(&self, id: LoanId) -> Result<Option<LoanResponse>, ConnectionError> {
-        Ok(self.run_report(question::Loans(vec![id]))?.pop().flatten())
+        Ok(self.run_report(report_query::Loans(vec![id]))?.pop().flatten())
     }
 }

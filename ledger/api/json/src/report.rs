@@ -12,7 +12,7 @@ mod statement;
 
 pub use crate::report_request::{QueryParameter, ReportParameters};
 pub use portfolio::{PortfolioResponse, portfolio, portfolio_with_models};
-pub use queries::{Report, ReportAnswers, ReportRoute, ReportSubject, TypedReport, question};
+pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReport, report_query};
 pub use search::{
     AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, transfer_page, turnover,
 };

@@ -10,7 +10,7 @@ use crate::error::AccountingError;
 use fen_messages::message;
 use fen_payments::rows::parse_date;
 use fen_tabular::{
-    AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableRow, folded, plain_number,
+    AmountFormat, SeparatorDetector, Separators, Table, TableConfig, TableRow, canonical_name, plain_number,
 };
 use fen_terms::{Currency, Day};
 use num_bigint::BigUint;
@@ -253,7 +253,7 @@ fn too_large() -> AccountingError {
 
 /// Finds a `per` column under an alternative name. The column must contain only integers.
 fn units_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<usize> {
-    let column = header.iter().position(|name| PER_COLUMN_NAMES.contains(&&*folded(name)))?;
+    let column = header.iter().position(|name| PER_COLUMN_NAMES.contains(&&*canonical_name(name)))?;
     let mut table = Table::open(bytes, form).ok()?;
     while let Ok(Some(row)) = table.next_row() {
         let cell = row.cell(column);
@@ -288,7 +288,7 @@ fn rate(
 ) -> Result<Rate, String> {
     let [currency, cost, per, date] =
         column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
-    let currency = Currency::from_code(&folded(currency).to_uppercase())
+    let currency = Currency::from_code(&canonical_name(currency).to_uppercase())
         .ok_or_else(|| format!("'{currency}' is not an ISO 4217 code such as USD"))?;
     let form = AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::of(DECIMALS) };
     let cost = form.read(cost).map_err(|error| format!("{error}; {}", error.help()))?;

@@ -11,7 +11,7 @@ mod columns;
 use crate::details::{CustomerDetails, DetailField};
 use columns::{COLUMNS, CustomerColumn};
 use fen_tabular::{
-    IntegerFormat, Table, TableConfig, TableError, TextEncoding, folded, is_scientific_notation,
+    IntegerFormat, Table, TableConfig, TableError, TextEncoding, canonical_name, is_scientific_notation,
     plain_number, strip_leading_zeros,
 };
 use std::collections::{HashMap, HashSet};
@@ -169,7 +169,7 @@ impl<R: Read> CustomerImport<R> {
         let name = details.get(DetailField::Name);
         if !name.is_empty() {
             let mut hash = DefaultHasher::new();
-            folded(name).hash(&mut hash);
+            canonical_name(name).hash(&mut hash);
             let hash = hash.finish();
             let (previous_hash, line) = *self.names.entry(customer).or_insert((hash, row.line()));
             if previous_hash != hash {
@@ -183,7 +183,7 @@ impl<R: Read> CustomerImport<R> {
 /// Reduces a column name to its letters and digits, so that `CustomerID` equals `customer id` and `E Mail` equals
 /// `e-mail`.
 fn column_key(name: &str) -> String {
-    folded(name).chars().filter(|character| character.is_alphanumeric()).collect()
+    canonical_name(name).chars().filter(|character| character.is_alphanumeric()).collect()
 }
 
 /// Describes an error in a row, and says if it also ends the import.
@@ -225,7 +225,9 @@ fn names_of(cells: &[(CustomerColumn, &str)], columns: &[(usize, CustomerColumn)
         .map(|part| values(part).collect::<Vec<_>>().join(" "));
     let mut names: Vec<String> = values(NAME).map(str::to_owned).collect();
     if let Some(name) = names.first_mut() {
-        let lacks = |part: &str| !part.is_empty() && (folded(name) == folded(part) || !includes(name, part));
+        let lacks = |part: &str| {
+            !part.is_empty() && (canonical_name(name) == canonical_name(part) || !includes(name, part))
+        };
         if !has_column(CustomerColumn::LastName) && lacks(&first) {
             *name = join_name(&first, name);
         } else if !has_column(CustomerColumn::FirstName) && lacks(&last) {
@@ -253,7 +255,7 @@ fn is_chinese(name: &str) -> bool {
 
 /// Returns whether every word of `part` occurs in `name`.
 fn includes(name: &str, part: &str) -> bool {
-    let (name, part) = (folded(name), folded(part));
+    let (name, part) = (canonical_name(name), canonical_name(part));
     let occurs = |word: &str| {
         word.is_empty()
             || name.split([' ', ',']).any(|own| own == word)

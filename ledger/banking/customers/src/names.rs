@@ -5,14 +5,14 @@
 //! match only in full, by hash. The index is never written to disk.
 //!
 //! ```text
-//! \n wangwei \n 王伟 \n anna \n ...        letters and digits alone, folded, without accents
+//! \n wangwei \n 王伟 \n anna \n ...        letters and digits alone, case-folded, without accents
 //! ```
 //! **Limits.** Matching is literal: 张 does not match 張, and Zhang matches 张伟 only if the customer's other
 //! name contains it. An identity or telephone number must contain a digit.
 
 use crate::bigram_filter::{BigramFilter, columns_of};
 use crate::details::{CustomerDetails, DetailField};
-use fen_tabular::folded;
+use fen_tabular::canonical_name;
 use memchr::memmem::Finder;
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -35,8 +35,11 @@ fn normalize(text: &str) -> String {
     let mut characters = if text.chars().all(is_plain) {
         text.to_ascii_lowercase()
     } else {
-        let unaccented =
-            folded(text).nfd().filter(|character| !is_combining_mark(*character)).nfc().collect::<String>();
+        let unaccented = canonical_name(text)
+            .nfd()
+            .filter(|character| !is_combining_mark(*character))
+            .nfc()
+            .collect::<String>();
         respell(&unaccented, plain_spelling)
     };
     characters.retain(char::is_alphanumeric);

@@ -1,7 +1,7 @@
 //! Column names that banks use in their exports, in many languages. Matching ignores differences in spelling
 //! such as case.
 
-use fen_tabular::folded;
+use fen_tabular::canonical_name;
 use fen_terms::Currency;
 
 /// The meaning of a column.
@@ -503,9 +503,9 @@ pub(super) fn columns(role: Role, header: &[String]) -> Vec<usize> {
         COLUMN_NAMES.iter().filter(|(entry_role, _)| *entry_role == role).flat_map(|(_, names)| names.iter());
     let mut found = Vec::new();
     for name in names {
-        let name = folded(name);
+        let name = canonical_name(name);
         let is_match =
-            |known: &str| folded(known) == name || strip_units(known) == name.trim_end_matches('.');
+            |known: &str| canonical_name(known) == name || strip_units(known) == name.trim_end_matches('.');
         let fits = |column: &usize| is_match(&header[*column]) && !found.contains(column);
         let matching: Vec<usize> = (0..header.len()).filter(fits).collect();
         found.extend(matching);
@@ -521,7 +521,7 @@ pub(super) fn currency_column(header: &[String]) -> Option<usize> {
 /// Strips units and full stops from names such as `Betrag (EUR)`, `Gutschrift in CHF`, `Débit euros` and
 /// `Withdrawal Amt.`.
 fn strip_units(name: &str) -> String {
-    let name = folded(name);
+    let name = canonical_name(name);
     let name = name.split(['(', '[', '（']).next().unwrap_or_default();
     let is_unit = |word: &str| {
         let code = word.to_uppercase();
@@ -537,23 +537,23 @@ fn strip_units(name: &str) -> String {
 
 /// Returns whether a column names the counterparty.
 pub(super) fn is_counterparty(name: &str) -> bool {
-    let name = folded(name);
+    let name = canonical_name(name);
     COUNTERPARTY_NAMES.iter().any(|word| name.contains(word))
 }
 
 /// Returns whether a value marks a row as neither a credit nor a debit.
 pub(super) fn is_neutral(value: &str) -> bool {
-    NEUTRAL.contains(&&*folded(value))
+    NEUTRAL.contains(&&*canonical_name(value))
 }
 
 /// Returns whether a column can only contain the customer's own account.
 pub(super) fn is_own_account(name: &str) -> bool {
-    OWN_ACCOUNT.contains(&&*folded(name))
+    OWN_ACCOUNT.contains(&&*canonical_name(name))
 }
 
 /// Returns whether a value marks a credit or a debit, or `None` if it marks neither.
 pub(super) fn is_credit(value: &str) -> Option<bool> {
-    let value = folded(value);
+    let value = canonical_name(value);
     if CREDITS.contains(&&*value) {
         return Some(true);
     }
@@ -562,7 +562,7 @@ pub(super) fn is_credit(value: &str) -> Option<bool> {
 
 /// Returns whether a row with this status moved no money.
 pub(super) fn is_not_executed(value: &str) -> bool {
-    NOT_EXECUTED.contains(&&*folded(value))
+    NOT_EXECUTED.contains(&&*canonical_name(value))
 }
 
 /// Returns whether a cell marks its row as not yet booked.
@@ -572,7 +572,7 @@ pub(super) fn is_pending(cell: &str) -> bool {
 
 /// Returns the pending status value that corresponds to a booked one.
 pub(super) fn pending_counterpart(value: &str) -> Option<&'static str> {
-    let value = folded(value);
+    let value = canonical_name(value);
     BOOKED.iter().find(|(booked, _)| *booked == value).map(|(_, pending)| *pending)
 }
 

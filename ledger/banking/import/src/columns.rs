@@ -1,7 +1,7 @@
 //! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
 use crate::mapping::{ColumnRef, Condition, Mapping};
-use fen_tabular::{Table, TableRow, folded};
+use fen_tabular::{Table, TableRow, canonical_name};
 use std::borrow::Cow;
 use std::io::Read;
 
@@ -78,21 +78,21 @@ impl Rules {
 /// The values that a condition accepts in a column.
 pub(super) struct Values {
     exact: Vec<String>,
-    folded: Vec<String>,
+    canonical: Vec<String>,
 }
 
 impl Values {
     pub(super) fn new(values: &[String]) -> Self {
         Self {
             exact: values.iter().map(|value| value.trim().to_owned()).collect(),
-            folded: values.iter().map(|value| folded(value).into_owned()).collect(),
+            canonical: values.iter().map(|value| canonical_name(value).into_owned()).collect(),
         }
     }
 
     pub(super) fn contains(&self, value: &Value<'_>) -> bool {
         match value {
             Value::Exact(cell) => self.exact.iter().any(|candidate| candidate == cell),
-            Value::Folded(cell) => self.folded.iter().any(|candidate| candidate == cell),
+            Value::Canonical(cell) => self.canonical.iter().any(|candidate| candidate == cell),
         }
     }
 }
@@ -100,14 +100,14 @@ impl Values {
 /// A cell's content, in the form used for matching.
 pub(super) enum Value<'r> {
     Exact(&'r str),
-    Folded(Cow<'r, str>),
+    Canonical(Cow<'r, str>),
 }
 
 impl<'r> Value<'r> {
     /// Prepares a cell for matching against all of these lists.
     pub(super) fn of<'v>(cell: &'r str, mut lists: impl Iterator<Item = &'v Values>) -> Self {
         let is_exact = lists.any(|list| list.exact.iter().any(|candidate| candidate == cell));
-        if is_exact { Self::Exact(cell) } else { Self::Folded(folded(cell)) }
+        if is_exact { Self::Exact(cell) } else { Self::Canonical(canonical_name(cell)) }
     }
 }
 

@@ -19,7 +19,7 @@ use crate::target::ImportTarget;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::{Account, AccountId, Amount, Code, LedgerCode, Outcome, Transfer, TransferId};
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
 use fen_json::loans::business_date;
 use fen_tabular::{AmountFormat, IntegerFormat, Table, TableConfig, TableRow, plain_number};
@@ -317,7 +317,7 @@ impl LoanMigration<'_> {
 
     /// Posts the amounts already paid on their due dates, oldest first.
     fn repay(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
-        let found = self.books.run_report(question::Loans(loans.iter().map(|loan| loan.id).collect()))?;
+        let found = self.books.run_report(report_query::Loans(loans.iter().map(|loan| loan.id).collect()))?;
         let mut events = Vec::new();
         let mut payers = Vec::new();
         for (loan, found) in loans.iter().zip(&found) {

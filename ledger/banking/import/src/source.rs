@@ -16,7 +16,8 @@ use crate::summary_rows::{SummaryKind, summary_kind};
 use fen_payments::values::lenient_iban;
 use fen_tabular::{
     AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, Table, TableConfig, TableError,
-    TableRow, folded, is_scientific_notation, is_total_label, plain_number, strip_leading_zeros, tidy,
+    TableRow, canonical_name, is_scientific_notation, is_total_label, plain_number, strip_leading_zeros,
+    tidy,
 };
 use fen_terms::Currency;
 use std::borrow::Cow;
@@ -460,7 +461,8 @@ impl RowParser<'_> {
 fn is_null_marker(cell: &str) -> bool {
     cell.is_empty()
         || cell.starts_with('#')
-        || ["-", "n/a", "na", "nan", "null", "none", "nil", "inf", "infinity"].contains(&&*folded(cell))
+        || ["-", "n/a", "na", "nan", "null", "none", "nil", "inf", "infinity"]
+            .contains(&&*canonical_name(cell))
 }
 
 /// The error message for a number that a spreadsheet has truncated.

@@ -12,7 +12,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, BusinessDate, EVENTS_MAX, Outcome, Position, Reply, Timestamp,
     Transfer, TransferId,
 };
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_json::loan_reply::LoanResponse;
 use fen_ledger::{Body, LoanCommand, LoanReply};
 use std::collections::HashSet;
@@ -293,7 +293,12 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         let loan = |loan: LoanResponse| {
             Some(LoanSummary { account: loan.account_id.parse().ok()?, state: loan.state })
         };
-        Ok(self.0.run_report(question::Loans(ids.to_vec()))?.into_iter().map(|found| loan(found?)).collect())
+        Ok(self
+            .0
+            .run_report(report_query::Loans(ids.to_vec()))?
+            .into_iter()
+            .map(|found| loan(found?))
+            .collect())
     }
 
     fn product(&self, id: u128) -> Result<Option<Product>, LedgerError> {

@@ -8,7 +8,7 @@ use crate::rules::{DateOrder, Rules};
 use crate::values::{self, AmountSeparators, excerpt};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_messages::message;
-use fen_tabular::{IntegerFormat, folded, is_scientific_notation, plain_number, tidy};
+use fen_tabular::{IntegerFormat, canonical_name, is_scientific_notation, plain_number, tidy};
 use fen_terms::{Day, Percent, Rate};
 use std::borrow::Cow;
 
@@ -54,7 +54,7 @@ pub(crate) fn item(
         let message = format!("id '{}' {TRUNCATED_HINT}", excerpt(id));
         item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
-    match Operation::from_name(&folded(act)) {
+    match Operation::from_name(&canonical_name(act)) {
         Some(act) => item.operation = act,
         None => item.record_error(ItemError::new(
             Reason::OperationInvalid,
@@ -113,7 +113,7 @@ pub(crate) fn item(
 
 /// Returns the field for a column name, ignoring case and separators: `Debit Account` is `debit_account`.
 pub(crate) fn field(name: &str) -> Option<usize> {
-    let normalize = |name: &str| folded(name).replace([' ', '_', '-'], "");
+    let normalize = |name: &str| canonical_name(name).replace([' ', '_', '-'], "");
     let exact = FIELDS.iter().position(|field| *field == name);
     exact.or_else(|| {
         let normalized = normalize(name);

@@ -2,7 +2,7 @@
 
 use crate::reason::{ItemError, Reason};
 use fen_messages::message;
-use fen_tabular::{AmountErrorKind, AmountFormat, folded};
+use fen_tabular::{AmountErrorKind, AmountFormat, canonical_name};
 use fen_terms::Currency;
 use std::fmt::{self, Write as _};
 use uuid::Uuid;
@@ -212,7 +212,7 @@ pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
 /// # Errors
 /// Returns AM03 if the currency is unknown.
 pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
-    let code = folded(text).to_uppercase();
+    let code = canonical_name(text).to_uppercase();
     currency(match code.as_str() {
         "RMB" | "人民币" | "人民币元" => "CNY",
         "€" | "EURO" => "EUR",

@@ -9,10 +9,10 @@ use unicode_normalization::UnicodeNormalization as _;
 /// Applies compatibility normalisation (NFKC: full-width characters, ligatures, all kinds of spaces), removes
 /// invisible characters, folds case and collapses spaces. Two texts are the same name if their canonical
 /// forms are equal.
-pub fn folded(text: &str) -> Cow<'_, str> {
+pub fn canonical_name(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.is_ascii() {
-        return folded_ascii(text);
+        return canonical_ascii(text);
     }
     // Convert to upper case first: this unifies ß with ss, and the Greek final sigma with the ordinary one.
     let normalized: String = text.nfkc().filter(|character| !is_invisible(*character)).collect();
@@ -40,15 +40,15 @@ pub fn tidy(text: &str) -> Cow<'_, str> {
     if normalized == text { Cow::Borrowed(text) } else { Cow::Owned(normalized) }
 }
 
-fn folded_ascii(text: &str) -> Cow<'_, str> {
+fn canonical_ascii(text: &str) -> Cow<'_, str> {
     let mut previous = b'x';
-    let is_folded = text.bytes().all(|byte| {
+    let is_canonical = text.bytes().all(|byte| {
         let is_space_after_space = byte == b' ' && previous == b' ';
         previous = byte;
         let is_other_space = byte == b'_' || (byte != b' ' && byte.is_ascii_whitespace());
         !is_space_after_space && !byte.is_ascii_uppercase() && !is_other_space
     });
-    if is_folded {
+    if is_canonical {
         return Cow::Borrowed(text);
     }
     Cow::Owned(collapse_spaces(&text.to_ascii_lowercase()))
@@ -61,10 +61,10 @@ fn is_invisible(character: char) -> bool {
 
 /// Returns whether a user would consider the two names the same.
 pub fn same_name(left: &str, right: &str) -> bool {
-    left == right || folded(left) == folded(right)
+    left == right || canonical_name(left) == canonical_name(right)
 }
 
-/// The labels of total rows, in folded form.
+/// The labels of total rows, in canonical form.
 const TOTAL_LABELS: [&str; 13] = [
     "total",
     "totals",
@@ -83,7 +83,7 @@ const TOTAL_LABELS: [&str; 13] = [
 
 /// Returns whether a cell labels its row as the total of the rows above.
 pub fn is_total_label(cell: &str) -> bool {
-    TOTAL_LABELS.contains(&folded(cell.trim_end_matches(':')).as_ref())
+    TOTAL_LABELS.contains(&canonical_name(cell.trim_end_matches(':')).as_ref())
 }
 
 #[cfg(test)]
@@ -129,8 +129,8 @@ mod tests {
     #[test]
     fn folding_is_idempotent() {
         for text in ["Straße  7", "ΟΔΟΣ", "a b", "İstanbul", "ﬁn"] {
-            let once = folded(text).into_owned();
-            assert_eq!(folded(&once), once);
+            let once = canonical_name(text).into_owned();
+            assert_eq!(canonical_name(&once), once);
         }
     }
 }

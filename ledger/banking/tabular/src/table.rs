@@ -12,7 +12,7 @@ mod detect;
 mod quotes;
 
 use crate::lines::{BUFFER_BYTES, CountedLines, LineCount, RowTooLong};
-use crate::name::{folded, same_name};
+use crate::name::{canonical_name, same_name};
 use crate::text::{EncodingError, TextEncoding, TextReader};
 use csv::{ErrorKind, Reader, ReaderBuilder, StringRecord, Trim};
 use memchr::memchr2;
@@ -405,7 +405,7 @@ fn table_error(line: u64, error: csv::Error) -> TableError {
 
 /// Counts how many of the given case-folded names a row contains.
 fn count_matching_names(record: &StringRecord, expected_names: &[String]) -> usize {
-    let cells: Vec<_> = record.iter().map(folded).collect();
+    let cells: Vec<_> = record.iter().map(canonical_name).collect();
     expected_names.iter().filter(|name| cells.iter().any(|cell| cell == *name)).count()
 }
 

@@ -3,7 +3,7 @@
 pub use fen_json::agreement_reply::{DepositResponse, HoldResponse, RuleResponse};
 
 use fen_book::AccountId;
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 
 /// The spending rule and holds of an account.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -22,7 +22,7 @@ pub fn deposit(
     connection: &dyn Connection,
     account: AccountId,
 ) -> Result<Option<DepositResponse>, ConnectionError> {
-    match connection.run_report(question::Deposits(vec![account])) {
+    match connection.run_report(report_query::Deposits(vec![account])) {
         Err(ConnectionError::Rejected(_)) => Ok(None),
         result => Ok(result?.pop().flatten()),
     }
@@ -36,7 +36,7 @@ pub fn spending_restrictions(
     connection: &dyn Connection,
     account: AccountId,
 ) -> Result<SpendingRestrictions, ConnectionError> {
-    let agreement = match connection.run_report(question::Rules(vec![account])) {
+    let agreement = match connection.run_report(report_query::Rules(vec![account])) {
         Err(ConnectionError::Rejected(_)) => None,
         result => result?.pop().flatten(),
     };

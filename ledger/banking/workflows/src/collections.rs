@@ -5,7 +5,7 @@ use crate::order::{CommandOutcome, OrderError, execute_agreement_command};
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::collections::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::{AccountId, Amount, BusinessDate};
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::collections::{
     CollectionCase, DuesQuery, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves, WorkList,
     WorkListQuery,
@@ -25,7 +25,7 @@ fn single<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result<Q::Output,
 /// # Errors
 /// Same as [`Connection::read`].
 pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkList, ConnectionError> {
-    single(books, question::OverdueLoans(query))
+    single(books, report_query::OverdueLoans(query))
 }
 
 /// Returns a page of the loans with an instalment due in the next days.
@@ -33,7 +33,7 @@ pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkLis
 /// # Errors
 /// Same as [`Connection::read`].
 pub fn dues(books: &dyn Connection, query: DuesQuery) -> Result<WorkList, ConnectionError> {
-    single(books, question::Dues(query))
+    single(books, report_query::Dues(query))
 }
 
 /// Returns the case of a loan, if the loan exists.
@@ -41,7 +41,7 @@ pub fn dues(books: &dyn Connection, query: DuesQuery) -> Result<WorkList, Connec
 /// # Errors
 /// Same as [`Connection::read`].
 pub fn case(books: &dyn Connection, loan: u128) -> Result<Option<CollectionCase>, ConnectionError> {
-    Ok(books.run_report(question::CollectionCases(vec![loan]))?.pop().flatten())
+    Ok(books.run_report(report_query::CollectionCases(vec![loan]))?.pop().flatten())
 }
 
 /// Rejects a date that is not a month-end.
@@ -68,7 +68,7 @@ fn require_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(),
 /// Same as [`Connection::read`]. A date that is not a closed month-end is rejected.
 pub fn quality(books: &dyn Connection, query: PortfolioQuery) -> Result<PortfolioQuality, ConnectionError> {
     let as_of = require_month_end(&query)?;
-    let report = single(books, question::Quality(query))?;
+    let report = single(books, report_query::Quality(query))?;
     require_closed(as_of, report.business_date).map(|()| report)
 }
 
@@ -78,7 +78,7 @@ pub fn quality(books: &dyn Connection, query: PortfolioQuery) -> Result<Portfoli
 /// Same as [`quality`].
 pub fn roll_rates(books: &dyn Connection, query: PortfolioQuery) -> Result<RollRates, ConnectionError> {
     let as_of = require_month_end(&query)?;
-    let report = single(books, question::Rolls(query))?;
+    let report = single(books, report_query::Rolls(query))?;
     require_closed(as_of, report.business_date).map(|()| report)
 }
 
@@ -91,7 +91,7 @@ pub fn vintage_curves(
     query: PortfolioQuery,
 ) -> Result<VintageCurves, ConnectionError> {
     let as_of = require_month_end(&query)?;
-    let report = single(books, question::Vintages(query))?;
+    let report = single(books, report_query::Vintages(query))?;
     require_closed(as_of, report.business_date).map(|()| report)
 }
 

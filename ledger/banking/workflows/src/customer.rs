@@ -3,7 +3,7 @@
 
 use crate::loan::LoanResponse;
 use fen_book::Transfer;
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, LoanId, Period, TransferSearch};
 
@@ -38,13 +38,13 @@ pub fn accounts(connection: &dyn Connection, customer: u64) -> Result<Vec<Accoun
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
 pub fn loans(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanResponse>, ConnectionError> {
-    let ids = match connection.run_report(question::AccountLoans(account.id)) {
+    let ids = match connection.run_report(report_query::AccountLoans(account.id)) {
         // Ledgers of earlier releases do not support this query.
         Err(ConnectionError::Rejected(_)) => loans_disbursed_to(connection, account)?,
         result => result?.iter().flatten().filter_map(|loan| loan.id.parse().ok()).collect(),
     };
     let result = usize::try_from(RESULTS_MAX).unwrap_or(usize::MAX);
-    let loans = connection.run_report(question::Loans(ids.into_iter().take(result).collect()))?;
+    let loans = connection.run_report(report_query::Loans(ids.into_iter().take(result).collect()))?;
     Ok(loans.into_iter().flatten().collect())
 }
 

@@ -9,7 +9,7 @@ use fen_book::clearing::{POSTING_STEPS, step_id};
 use fen_book::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use fen_book::reversal::returned_payment;
 use fen_book::{AccountId, Balances, BusinessDate, TransferId};
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_deposits::{
     Deposit, DepositTerms, InterestBreakdown, Movement, PostingKind, RunningDeposit, TakenBack,
     breakdown_with_reversals, interest_with_taken_back,
@@ -94,7 +94,7 @@ fn read(
     value_date_override: Option<(TransferId, Day)>,
 ) -> Result<DepositHistory, InterestError> {
     let view = books
-        .run_report(question::Deposits(vec![account]))?
+        .run_report(report_query::Deposits(vec![account]))?
         .pop()
         .flatten()
         .ok_or(InterestError::NotADeposit)?;

@@ -15,7 +15,7 @@ use fen_book::reversal::{TRIES_MAX, further_reversal_id, takes_back};
 use fen_book::{
     AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_payments::ids::{FileIds, reversal};
 
 /// The default payment code.
@@ -210,7 +210,7 @@ fn sold_share(books: &dyn Connection, payment: &Transfer) -> Result<Option<(u128
         first = sale;
     }
     let receivable = first.user_data_128;
-    let claim = books.run_report(question::Receivables(vec![receivable]))?.pop().flatten();
+    let claim = books.run_report(report_query::Receivables(vec![receivable]))?.pop().flatten();
     let id = payment.id.get().to_string();
     let sale = claim.and_then(|claim| claim.handovers.into_iter().find(|handover| handover.id == id));
     Ok(sale.map(|sale| (receivable, Amount::new(sale.amount.0))))

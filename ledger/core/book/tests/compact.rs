@@ -3,8 +3,8 @@
 //! control accounts.
 //!
 //! Each scenario runs on two books. One runs day-end in a single step, and the other runs it in small chunks
-//! and is occasionally restored from a checkpoint. Both must end with the same loans. `FEN_LIVES_SEED` and
-//! `FEN_LIVES_CASES` select other scenarios.
+//! and is occasionally restored from a checkpoint. Both must end with the same loans. `FEN_COMPACT_SEED` and
+//! `FEN_COMPACT_CASES` select other scenarios.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
@@ -208,7 +208,7 @@ impl Fixture {
         (1..=40).map(|id| self.book.loans().view(id, self.book.accounts()).map(without_effects)).collect()
     }
 
-    /// Checks the portfolio, which is computed from records, against totals from folded loan states.
+    /// Checks the portfolio, which is computed from records, against totals from expanded loan states.
     fn audit_portfolio(&self) {
         let views: Vec<LoanView> = self.views().into_iter().flatten().collect();
         for product in self.book.portfolio().products {
@@ -334,7 +334,7 @@ fn operation(
     LoanOrder { id, loan_id, effective_on, act: action }
 }
 
-/// Runs one scenario. Returns the final numbers of compact and folded loans.
+/// Runs one scenario. Returns the final numbers of compact and expanded loans.
 fn run_scenario(seed: u64) -> (usize, usize) {
     let mut rng = Rng(seed);
     // Unusual events are frequent in some scenarios and rare in most.
@@ -419,25 +419,25 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     assert_eq!(fixtures[0].views(), fixtures[1].views());
     assert_eq!(fixtures[0].balances(), fixtures[1].balances());
     fixtures[0].audit_portfolio();
-    let folded = fixtures[0].book.loans().folded_count();
-    (fixtures[0].book.loans().len() - folded, folded)
+    let expanded = fixtures[0].book.loans().folded_count();
+    (fixtures[0].book.loans().len() - expanded, expanded)
 }
 
 #[test]
 fn compact_state_matches_the_fold() {
     let number = |name: &str| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
-    let first = number("FEN_LIVES_SEED").unwrap_or(1);
-    let cases = number("FEN_LIVES_CASES").unwrap_or(25);
-    let (mut compact, mut folded) = (0, 0);
+    let first = number("FEN_COMPACT_SEED").unwrap_or(1);
+    let cases = number("FEN_COMPACT_CASES").unwrap_or(25);
+    let (mut compact, mut expanded) = (0, 0);
     for seed in first..first + cases {
         println!("seed {seed}");
-        let (compact_count, folded_count) = run_scenario(seed);
+        let (compact_count, expanded_count) = run_scenario(seed);
         compact += compact_count;
-        folded += folded_count;
+        expanded += expanded_count;
     }
-    println!("{compact} compact loans, {folded} folded");
+    println!("{compact} compact loans, {expanded} expanded");
     assert!(
-        compact * 2 > folded && folded > 0,
-        "both kinds of loan are covered: {compact} compact, {folded} folded"
+        compact * 2 > expanded && expanded > 0,
+        "both kinds of loan are covered: {compact} compact, {expanded} expanded"
     );
 }

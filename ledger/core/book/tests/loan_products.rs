@@ -66,9 +66,9 @@ fn instalment_count_must_be_within_the_product_band() {
 /// Typical loans are stored in a compact form. A loan with extra features is folded from its events each
 /// time.
 #[test]
-fn loan_with_extra_features_is_folded() {
+fn loan_with_extra_features_is_expanded() {
     let days_off = Holidays { days_off: vec![Day::parse("2026-10-01").unwrap()], ..Holidays::default() };
-    for (product, folded) in [
+    for (product, expanded) in [
         (microloan(), 0),
         (Product { holidays: Some(Arc::new(days_off)), ..microloan() }, 1),
         (Product { interest_on: InterestOn::Balance, ..microloan() }, 1),
@@ -80,7 +80,7 @@ fn loan_with_extra_features_is_folded() {
             world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))),
             LoanStatus::Created
         );
-        assert_eq!(world.book.loans().folded_count(), folded);
+        assert_eq!(world.book.loans().folded_count(), expanded);
     }
 }
 

@@ -1,5 +1,5 @@
 //! Replays loan scenarios published by other engines. Each has terms, events and the expected instalment
-//! tables, which must match to the cent. Each file in `tests/lives` is one scenario. Set `FEN_LIVES=DIR` to
+//! tables, which must match to the cent. Each file in `tests/published_scenarios` is one scenario. Set `FEN_SCENARIOS=DIR` to
 //! read another directory.
 //!
 //! Known Fineract behaviours that Fen does not follow: a rate takes effect the day before its stated date; a
@@ -242,8 +242,8 @@ fn check(text: &str) -> Vec<String> {
 
 #[test]
 fn published_scenarios_match_to_the_cent() {
-    let default_dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/lives");
-    let dir = std::env::var_os("FEN_LIVES").map_or(default_dir, PathBuf::from);
+    let default_dir = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/published_scenarios");
+    let dir = std::env::var_os("FEN_SCENARIOS").map_or(default_dir, PathBuf::from);
     let mut paths: Vec<PathBuf> =
         std::fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();

@@ -4,13 +4,13 @@
 Runs random scenarios of a small bank through `fen exec` and `fen gl`. After each day it compares the ledger with the rules
 of the manual, calculated here in exact fractions. `--life` selects a scenario:
 
-    deposits      savings and current accounts under any terms, and accrued interest (reckoning.py)
+    deposits      savings and current accounts under any terms, and accrued interest (deposit_model.py)
     value-days    backdated value dates and reversed payments
     certificates  term deposits, withdrawn early or renewed
     loans         schedules, arrears, charges, funders, subsidies, losses, sales (lending.py)
     by-day        loans with daily interest, rate changes and further draws (by_day.py)
     rescheduled   late borrowers with moved due dates, advance payments and subsidies (rescheduled.py)
-    late          backdated loan payments (told_late.py)
+    late          backdated loan payments (late_payments.py)
     claims        receivables that the bank buys
     limits        customers' payment limits
     ledger        financial statements, adjustments, year-end closing, foreign currencies
@@ -35,10 +35,10 @@ from certificates import Certificate
 from claims import Trade
 from deposits import Life
 from general import GeneralLedger
+from late_payments import LatePayments
 from portfolio import Portfolio
 from rescheduled import Rescheduled
 from spending import Spending, WrongLimit
-from told_late import ToldLate
 from value_days import ValueDays
 
 SEEDS = Path(__file__).with_name("seeds.txt")
@@ -62,7 +62,7 @@ LIVES: dict[str, Callable[[str, int], None]] = {
     "loans": lambda fen, seed: Portfolio(fen, seed).run(),
     "by-day": lambda fen, seed: ByDay(fen, seed).run(),
     "rescheduled": lambda fen, seed: Rescheduled(fen, seed).run(),
-    "late": lambda fen, seed: ToldLate(fen, seed).run(),
+    "late": lambda fen, seed: LatePayments(fen, seed).run(),
     "claims": lambda fen, seed: Trade(fen, seed).run(),
     "limits": spend,
     "ledger": lambda fen, seed: GeneralLedger(fen, seed).run(),

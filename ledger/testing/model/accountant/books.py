@@ -27,9 +27,9 @@ class Books:
         self.statements: Statements | None = None
 
     @classmethod
-    def of_a_life(cls, fen: str, dice: random.Random, ledger: int) -> Books:
+    def of_a_life(cls, fen: str, rng: random.Random, ledger: int) -> Books:
         """Opens a ledger, usually in memory. A few scenarios use a directory, so that monthly statements can be checked."""
-        if dice.random() < 0.94:
+        if rng.random() < 0.94:
             return cls(fen)
         books = cls(fen, tempfile.mkdtemp(prefix="accountant-"))
         books.statements = Statements(fen, ledger)

@@ -14,32 +14,32 @@ from fractions import Fraction
 from typing import Any
 
 from books import Books, Wrong
+from deposit_model import DAY
 from lending import YEAR
 from portfolio import CASH, CODES, YUAN, published_terms
-from reckoning import DAY
 
 ACCOUNT, LOAN = 7 << 64, 5
 
 
-def random_terms(dice: random.Random) -> dict[str, Any]:
+def random_terms(rng: random.Random) -> dict[str, Any]:
     """Returns the published product with interest on the balance, or a random one."""
-    if dice.random() < 0.2:
+    if rng.random() < 0.2:
         return published_terms("technology")
     return {
         "id": "301",
         "ledger": YUAN,
         "rate_per": "year",
-        "periods": dice.randrange(1, 7),
+        "periods": rng.randrange(1, 7),
         "period": {"unit": "month", "every": 1},
-        "amortisation": dice.choice(["bullet", "bullet", "interest_only", "equal_principal", "equal_instalment"]),
+        "amortisation": rng.choice(["bullet", "bullet", "interest_only", "equal_principal", "equal_instalment"]),
         "interest": "declining",
         "interest_accrual": "daily",
-        "day_count": dice.choice(["act/360", "act/365"]),
-        "rounding": {"mode": dice.choice(["half_up", "half_even"]), "to": "1"},
-        "interest_on": dice.choice(["balance", "balance", "schedule"]),
-        "settlement_day_bears_interest": dice.random() < 0.3,
-        "prepayment": dice.choice(["keep_instalments", "shorten_term", "smaller_instalments"]),
-        "penalty_multiple": dice.choice(["0", "1", "1.5"]),
+        "day_count": rng.choice(["act/360", "act/365"]),
+        "rounding": {"mode": rng.choice(["half_up", "half_even"]), "to": "1"},
+        "interest_on": rng.choice(["balance", "balance", "schedule"]),
+        "settlement_day_bears_interest": rng.random() < 0.3,
+        "prepayment": rng.choice(["keep_instalments", "shorten_term", "smaller_instalments"]),
+        "penalty_multiple": rng.choice(["0", "1", "1.5"]),
         "draws_max": 4,
     }
 
@@ -54,10 +54,10 @@ class ByDay:
     """The scenario of one loan."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        dice = self.dice = random.Random(seed)
-        self.fen, self.terms = fen, random_terms(dice)
-        self.day = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
-        self.rate = Fraction(dice.randrange(300, 800), 100)
+        rng = self.rng = random.Random(seed)
+        self.fen, self.terms = fen, random_terms(rng)
+        self.day = date(2026, rng.randrange(1, 13), rng.randrange(1, 29))
+        self.rate = Fraction(rng.randrange(300, 800), 100)
         self.drawn, self.paid, self.cost = 0, 0, Fraction(0)
         self.subsidy = Fraction(0)
         self.story: list[str] = []
@@ -69,7 +69,7 @@ class ByDay:
 
     def draw(self, books: Books, **stated: str) -> None:
         """Disburses a draw."""
-        amount = int(self.terms.get("amount_min", 100_000)) * self.dice.randrange(100, 900) // 100
+        amount = int(self.terms.get("amount_min", 100_000)) * self.rng.randrange(100, 900) // 100
         self.does(books, "disburse", product_id=self.terms["id"], account_id=ACCOUNT, amount=str(amount), **stated)
         self.drawn += amount
 
@@ -79,35 +79,35 @@ class ByDay:
             self.does(books, op, amount=str(amount))
             self.paid += amount
 
-    def act(self, books: Books, loan: dict[str, Any]) -> None:
+    def next_action(self, books: Books, loan: dict[str, Any]) -> None:
         """Usually pays what is due, on time or late, and occasionally makes another change."""
-        dice, rows = self.dice, loan["instalments"]
+        rng, rows = self.rng, loan["instalments"]
         due = sum(sum(map(int, row["outstanding"].values())) for row in rows if row["due_on"] <= str(self.day))
         is_running = str(self.day) < due_days(loan)[-1]
-        if due and dice.random() < (0.6 if any(row["due_on"] == str(self.day) for row in rows) else 0.05):
-            self.pay(books, "repay", dice.choice([due, due, due // 2]))
-        elif dice.random() < 0.003:
+        if due and rng.random() < (0.6 if any(row["due_on"] == str(self.day) for row in rows) else 0.05):
+            self.pay(books, "repay", rng.choice([due, due, due // 2]))
+        elif rng.random() < 0.003:
             self.pay(books, "prepay", int(loan["payoff"]))
-        elif is_running and self.terms["prepayment"] != "full_settlement_only" and dice.random() < 0.04:
+        elif is_running and self.terms["prepayment"] != "full_settlement_only" and rng.random() < 0.04:
             self.change(books, loan)
 
     def change(self, books: Books, loan: dict[str, Any]) -> None:
         """Makes an unscheduled change. Loans with scheduled interest get no advance payments, which would not affect it."""
-        dice, follows = self.dice, self.terms["interest_on"] == "balance"
-        way = dice.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
+        rng, follows = self.rng, self.terms["interest_on"] == "balance"
+        way = rng.choice(["repay", "prepay", "rate", "draw", "move", "spread"])
         if way == "rate":
-            self.rate = Fraction(dice.randrange(300, 800), 100)
+            self.rate = Fraction(rng.randrange(300, 800), 100)
             self.does(books, "reschedule", rate=f"{float(self.rate):.2f}")
         elif way == "draw" and sum(" disburse " in line for line in self.story) < self.terms["draws_max"]:
             self.draw(books)
         elif way == "move":
             due_on = next(due_on for due_on in due_days(loan) if due_on > str(self.day))
-            later = date.fromisoformat(due_on) + dice.randrange(1, 10) * DAY
+            later = date.fromisoformat(due_on) + rng.randrange(1, 10) * DAY
             self.does(books, "reschedule", **{"from": due_on, "to": str(later)})
         elif way == "spread":
-            self.does(books, "reschedule", first_due_on=str(self.day + dice.randrange(5, 40) * DAY), periods=dice.randrange(1, 5))
+            self.does(books, "reschedule", first_due_on=str(self.day + rng.randrange(5, 40) * DAY), periods=rng.randrange(1, 5))
         elif (way == "repay" and follows) or (way == "prepay" and (follows or self.terms["prepayment"] != "keep_instalments")):
-            self.pay(books, way, dice.randrange(int(loan["payoff"]) // dice.choice([2, 2, 2, 500]) + 1))
+            self.pay(books, way, rng.randrange(int(loan["payoff"]) // rng.choice([2, 2, 2, 500]) + 1))
 
     def cost_of_today(self, loan: dict[str, Any]) -> tuple[Fraction, Fraction]:
         """Accrues today's interest on principal that is not yet due, and on principal that is overdue at day-end."""
@@ -154,7 +154,7 @@ class ByDay:
             end = min(date.fromisoformat(due_days(loan)[-1]) + 50 * DAY, self.day + 300 * DAY)
             while self.day < end and int(loan["payoff"]):
                 before = loan
-                self.act(books, loan)
+                self.next_action(books, loan)
                 loan = told()
                 in_time, late = self.cost_of_today(loan)
                 if self.terms.get("settlement_day_bears_interest"):

@@ -11,8 +11,8 @@ from fractions import Fraction
 from typing import Any
 
 from books import Books, same
+from deposit_model import DAY, months_later, rounded, whole_months
 from deposits import CASH, INTEREST_EXPENSE, PAYABLE, TAX_PAYABLE, published_terms
-from reckoning import DAY, months_later, rounded, whole_months
 
 YUAN = 156
 PRODUCT, ACCOUNT = 203, 9 << 64
@@ -30,44 +30,44 @@ class Certificate:
     """The scenario of one term deposit."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        dice = random.Random(seed)
+        rng = random.Random(seed)
         self.fen = fen
-        self.terms = published_terms("certificate") if dice.random() < 0.3 else self.random_terms(dice)
+        self.terms = published_terms("certificate") if rng.random() < 0.3 else self.random_terms(rng)
         self.months = int(self.terms["term"]["months"])
-        self.begins = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
+        self.begins = date(2026, rng.randrange(1, 13), rng.randrange(1, 29))
         self.matures_on = months_later(self.begins, self.months)
-        self.amount = dice.randrange(1, 100_000) * 1000
-        self.renews = dice.random() < 0.3
+        self.amount = rng.randrange(1, 100_000) * 1000
+        self.renews = rng.random() < 0.3
         days = (self.matures_on - self.begins).days
         self.steps: list[Step] = []
         left = self.amount
-        for after in sorted(dice.sample(range(1, days), dice.randrange(3))):
-            part = dice.randrange(1, left)
+        for after in sorted(rng.sample(range(1, days), rng.randrange(3))):
+            part = rng.randrange(1, left)
             left -= part
             self.steps.append(Step(self.begins + after * DAY, part))
-        if dice.random() < 0.3:
+        if rng.random() < 0.3:
             last = self.steps[-1].on if self.steps else self.begins
-            self.steps.append(Step(last + dice.randrange(1, days) * DAY, None))
+            self.steps.append(Step(last + rng.randrange(1, days) * DAY, None))
         self.tax = self.penalty = self.interest = 0
 
-    def random_terms(self, dice: random.Random) -> dict[str, Any]:
+    def random_terms(self, rng: random.Random) -> dict[str, Any]:
         """Returns realistic random terms."""
         ways = [
             {"way": "other_rate", "annual_rate": "0.35"},
             {"way": "rate_cut", "less": "0.5"},
-            {"way": "lost_days", "days": dice.choice([30, 90])},
+            {"way": "lost_days", "days": rng.choice([30, 90])},
         ]
         terms: dict[str, Any] = {
-            "annual_rate": f"{dice.randrange(100, 500) / 100}",
-            "day_count": dice.choice(["months", "act/365", "act/360"]),
+            "annual_rate": f"{rng.randrange(100, 500) / 100}",
+            "day_count": rng.choice(["months", "act/365", "act/360"]),
             "compounding": "none",
             "posting": {"every": "end"},
-            "term": {"months": dice.choice([3, 6, 12, 24])},
-            "early": dice.choice(ways),
+            "term": {"months": rng.choice([3, 6, 12, 24])},
+            "early": rng.choice(ways),
         }
-        if dice.random() < 0.4:
-            terms["after_maturity"] = {"annual_rate": "0.36", "on": dice.choice(["deposit", "deposit_and_interest"])}
-        if dice.random() < 0.4:
+        if rng.random() < 0.4:
+            terms["after_maturity"] = {"annual_rate": "0.36", "on": rng.choice(["deposit", "deposit_and_interest"])}
+        if rng.random() < 0.4:
             terms["withholding"] = {"percent": "20", "rounding": "down"}
         return terms
 

@@ -10,7 +10,7 @@ from datetime import date
 from fractions import Fraction
 
 from books import Books, Wrong
-from reckoning import DAY
+from deposit_model import DAY
 
 YUAN = 156
 CASH = (((1 << 64) - 1) << 64) + 0xF1801
@@ -56,9 +56,9 @@ class Trade:
     """The scenario of one debtor, several receivables, and a bank that buys some."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        self.dice = random.Random(seed)
+        self.rng = random.Random(seed)
         self.fen = fen
-        self.day = date(2026, self.dice.randrange(1, 13), 5)
+        self.day = date(2026, self.rng.randrange(1, 13), 5)
         self.claims: list[Claim] = []
         self.money = {account: Fraction(0) for account in (DEBTOR, *HOLDERS)}
         self.penalties = Fraction(0)
@@ -73,7 +73,7 @@ class Trade:
 
     def run(self) -> None:
         """Runs for some months. At the end the debtor has enough funds to pay everything."""
-        books = Books.of_a_life(self.fen, self.dice, YUAN)
+        books = Books.of_a_life(self.fen, self.rng, YUAN)
         try:
             # Accounts with an unlimited overdraft are the bank's own.
             flags = {account: ["debits_must_not_exceed_credits"] for account in (DEBTOR, SUPPLIER, FIRM)}
@@ -82,8 +82,8 @@ class Trade:
                 event = {"id": account, "ledger": YUAN, "code": code, "flags": flags.get(account, [])}
                 books.must("create_accounts", events=[event])
             books.must("day_end", through=str(self.day - DAY))
-            for step in range(self.dice.randrange(60, 200)):
-                self.act(books, step)
+            for step in range(self.rng.randrange(60, 200)):
+                self.next_action(books, step)
                 self.end_day(books)
             self.pay_in(books, sum(claim.owed for claim in self.claims) * 2)
             while any(claim.owed for claim in self.claims):
@@ -100,32 +100,32 @@ class Trade:
             books.must("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
             self.money[DEBTOR] += amount
 
-    def act(self, books: Books, step: int) -> None:
+    def next_action(self, books: Books, step: int) -> None:
         """Confirms, assigns or sells a receivable, or credits the debtor."""
-        way = self.dice.random()
+        way = self.rng.random()
         alive = [claim for claim in self.claims if claim.due_on >= self.day and claim.parts]
         if way < 0.08 or step == 0:
-            amount, due_on = self.dice.randrange(1000, 10_000_000), self.day + self.dice.randrange(1, 90) * DAY
-            claim = Claim(self.number(), due_on, self.dice.choice([0, 18]), {SUPPLIER: amount})
+            amount, due_on = self.rng.randrange(1000, 10_000_000), self.day + self.rng.randrange(1, 90) * DAY
+            claim = Claim(self.number(), due_on, self.rng.choice([0, 18]), {SUPPLIER: amount})
             about = {"debtor_account_id": DEBTOR, "supplier_account_id": SUPPLIER, "due_on": str(due_on)}
             penalty = {"penalty_rate": str(claim.penalty_rate)} if claim.penalty_rate else {}
             books.must("confirm_receivable", id=claim.number, amount=str(amount), **about, **penalty)
             self.claims.append(claim)
         elif way < 0.25 and alive:
-            self.hand_over(books, self.dice.choice(alive))
+            self.hand_over(books, self.rng.choice(alive))
         elif way < 0.35:
-            self.pay_in(books, self.dice.randrange(1, 9_000_000))
+            self.pay_in(books, self.rng.randrange(1, 9_000_000))
 
     def hand_over(self, books: Books, claim: Claim) -> None:
         """Assigns part of a receivable to another holder, or sells it to the bank."""
-        holder = self.dice.choice([one for one in (SUPPLIER, FIRM) if claim.parts.get(one)] or [0])
+        holder = self.rng.choice([one for one in (SUPPLIER, FIRM) if claim.parts.get(one)] or [0])
         if not holder:
             return
-        amount = self.dice.randrange(1, claim.parts[holder] + 1)
-        to = self.dice.choice([BANK, FIRM if holder == SUPPLIER else SUPPLIER])
+        amount = self.rng.randrange(1, claim.parts[holder] + 1)
+        to = self.rng.choice([BANK, FIRM if holder == SUPPLIER else SUPPLIER])
         order = {"id": self.number(), "receivable_id": claim.number, "from_account_id": holder, "to_account_id": to}
         if to == BANK:
-            price = amount - amount * self.dice.randrange(0, 40) // 1000
+            price = amount - amount * self.rng.randrange(0, 40) // 1000
             books.must("sell_receivable", **order, amount=str(amount), price=str(price))
             claim.bought.append(Part(amount - price, self.day))
             self.money[holder] += price

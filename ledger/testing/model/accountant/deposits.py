@@ -1,4 +1,4 @@
-"""Deposit scenarios, compared with `reckoning.py` after each day: balances, interest, tax, charges, accruals, and the bank's
+"""Deposit scenarios, compared with `deposit_model.py` after each day: balances, interest, tax, charges, accruals, and the bank's
 own accounts for them. Closing several days at once must give the same ledger.
 """
 
@@ -16,7 +16,7 @@ from typing import Any
 
 import tomllib
 from books import Books, Wrong, same
-from reckoning import DAY, Deposit, minor, rounded
+from deposit_model import DAY, Deposit, minor, rounded
 
 CASH = 1
 EURO = 978
@@ -32,68 +32,68 @@ def published_terms(name: str) -> dict[str, Any]:
     return {key: value for key, value in terms.items() if key not in ("id", "ledger", "dormant_after_months")}
 
 
-def random_rates(dice: random.Random) -> dict[str, Any]:
+def random_rates(rng: random.Random) -> dict[str, Any]:
     """Returns one rate, or three balance tiers."""
-    if dice.random() < 0.5:
-        return {"annual_rate": f"{dice.randrange(5, 900) / 100}"}
-    rates = sorted(dice.sample(range(1, 400), 3))
-    bounds = [0, dice.randrange(1000, 6000, 500), dice.randrange(10000, 90000, 5000)]
+    if rng.random() < 0.5:
+        return {"annual_rate": f"{rng.randrange(5, 900) / 100}"}
+    rates = sorted(rng.sample(range(1, 400), 3))
+    bounds = [0, rng.randrange(1000, 6000, 500), rng.randrange(10000, 90000, 5000)]
     tiers = zip(bounds, rates, strict=True)
     return {"tiers": [{"above": f"{above}.00", "annual_rate": f"{rate / 100}"} for above, rate in tiers]}
 
 
-def random_terms(dice: random.Random) -> dict[str, Any]:
+def random_terms(rng: random.Random) -> dict[str, Any]:
     """Returns realistic random terms."""
-    if dice.random() < 0.08:
-        rates = random_rates(dice)
+    if rng.random() < 0.08:
+        rates = random_rates(rng)
         rule = {"tier_rule": "by_parts"} if "tiers" in rates else {}
-        posting = {"every": dice.choice(["month", "quarter", "year"])}
+        posting = {"every": rng.choice(["month", "quarter", "year"])}
         return {"balance": "half_months", "day_count": "30/360", "posting": posting, **rates, **rule}
-    if dice.random() < 0.25:
-        return published_terms(dice.choice(["childrens-plan", "current", "demand", "savings"]))
-    every = dice.choice(["week", "month", "month", "quarter", "half_year", "year"])
+    if rng.random() < 0.25:
+        return published_terms(rng.choice(["childrens-plan", "current", "demand", "savings"]))
+    every = rng.choice(["week", "month", "month", "quarter", "half_year", "year"])
     terms: dict[str, Any] = {
-        "day_count": dice.choice(["act/365", "act/360", "act/364", "30/360", "30/365", "act/act"]),
+        "day_count": rng.choice(["act/365", "act/360", "act/364", "30/360", "30/365", "act/act"]),
         "posting": {"every": every},
-        **random_rates(dice),
+        **random_rates(rng),
     }
-    if every not in ("week", "month") and dice.random() < 0.3:
-        terms["posting"]["year_ends_in"] = dice.randrange(1, 13)
-    if every != "week" and dice.random() < 0.3:
-        terms["posting"] |= {"last_day": dice.choice([15, 20, 25]), "booked": dice.choice(["last_day", "next_day"])}
+    if every not in ("week", "month") and rng.random() < 0.3:
+        terms["posting"]["year_ends_in"] = rng.randrange(1, 13)
+    if every != "week" and rng.random() < 0.3:
+        terms["posting"] |= {"last_day": rng.choice([15, 20, 25]), "booked": rng.choice(["last_day", "next_day"])}
     if "tiers" in terms:
-        terms["tier_rule"] = dice.choice(["by_parts", "whole_balance"])
-    if dice.random() < 0.2:
-        terms["whole_units"] = dice.choice([True, "10.00"])
-    if dice.random() < 0.3:
-        terms["minimum"] = {"amount": f"{dice.randrange(10, 500)}.00", "by": dice.choice(["day", "average"])}
-    if dice.random() < 0.3:
+        terms["tier_rule"] = rng.choice(["by_parts", "whole_balance"])
+    if rng.random() < 0.2:
+        terms["whole_units"] = rng.choice([True, "10.00"])
+    if rng.random() < 0.3:
+        terms["minimum"] = {"amount": f"{rng.randrange(10, 500)}.00", "by": rng.choice(["day", "average"])}
+    if rng.random() < 0.3:
         terms["balance"] = "average"
-    if dice.random() < 0.4:
-        taxes = [{"percent": rate, "rounding": dice.choice(["down", "half_up"])} for rate in ("10", "26.375")]
-        terms["withholding"] = dice.choice([taxes, taxes[0], taxes[1]])
-    if dice.random() < 0.4:
+    if rng.random() < 0.4:
+        taxes = [{"percent": rate, "rounding": rng.choice(["down", "half_up"])} for rate in ("10", "26.375")]
+        terms["withholding"] = rng.choice([taxes, taxes[0], taxes[1]])
+    if rng.random() < 0.4:
         within = {"week": [], "month": ["monthly"], "quarter": ["monthly", "quarterly"]}.get(every, ["monthly", "quarterly"])
-        terms["compounding"] = dice.choice(["none", "none", "daily", *within])
-    if dice.random() < 0.3:
-        terms["rounding"] = dice.choice(["down", "half_up", "half_even", "up"])
-    if dice.random() < 0.2:
-        terms["introductory"] = {"months": dice.randrange(1, 7), "annual_rate": "4"}
-    if dice.random() < 0.4:
-        terms["overdraft"] = {"annual_rate": f"{dice.randrange(5, 18)}", "free": dice.choice(["0.00", "100.00"])}
-        if dice.random() < 0.3:
+        terms["compounding"] = rng.choice(["none", "none", "daily", *within])
+    if rng.random() < 0.3:
+        terms["rounding"] = rng.choice(["down", "half_up", "half_even", "up"])
+    if rng.random() < 0.2:
+        terms["introductory"] = {"months": rng.randrange(1, 7), "annual_rate": "4"}
+    if rng.random() < 0.4:
+        terms["overdraft"] = {"annual_rate": f"{rng.randrange(5, 18)}", "free": rng.choice(["0.00", "100.00"])}
+        if rng.random() < 0.3:
             terms["overdraft"]["charged"] = "all_beyond_free"
-    if dice.random() < 0.3:
-        terms["charges"] = {"monthly": dice.choice(["2.50", "5.00"])}
-        if dice.random() < 0.5:
-            terms["charges"] |= {"payment": "0.20", "free_payments": dice.choice([0, 1, 2])}
-        if dice.random() < 0.5:
+    if rng.random() < 0.3:
+        terms["charges"] = {"monthly": rng.choice(["2.50", "5.00"])}
+        if rng.random() < 0.5:
+            terms["charges"] |= {"payment": "0.20", "free_payments": rng.choice([0, 1, 2])}
+        if rng.random() < 0.5:
             terms["charges"] |= {"overdraft_day": "1.00", "overdraft_month_max": "7.00"}
     return terms
 
 
 @dataclass
-class Act:
+class Action:
     """A payment between two accounts, with its booking date and an optional value date."""
 
     payer: int
@@ -152,7 +152,7 @@ class NewRate:
     rate: str
 
 
-Anything = Act | Reserve | EndReservation | TakeBack | Close | Reopen | NewRate
+Anything = Action | Reserve | EndReservation | TakeBack | Close | Reopen | NewRate
 
 
 def account_id(number: int) -> int:
@@ -164,22 +164,22 @@ class Life:
     """The scenario of a bank with several customers, over some months."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        dice = self.dice = random.Random(seed)
-        self.first = date(dice.choice([2026, 2027, 2028]), dice.randrange(1, 13), dice.randrange(1, 29))
-        self.days = dice.randrange(40, 430)
-        self.products = {200 + place: random_terms(dice) for place in range(2)}
-        self.limits = {1000 + place: dice.choice([0, 0, 50000, 300000]) for place in range(4)}
+        rng = self.rng = random.Random(seed)
+        self.first = date(rng.choice([2026, 2027, 2028]), rng.randrange(1, 13), rng.randrange(1, 29))
+        self.days = rng.randrange(40, 430)
+        self.products = {200 + place: random_terms(rng) for place in range(2)}
+        self.limits = {1000 + place: rng.choice([0, 0, 50000, 300000]) for place in range(4)}
         self.deposits: dict[int, Deposit] = {}
         self.product_of: dict[int, int] = {}
         self.former: list[tuple[int, Deposit]] = []
         """What accounts were before they were opened again, and under which product."""
         is_next_day = any(terms["posting"].get("booked") == "next_day" for terms in self.products.values())
-        ceiling = dice.choice([None, None, 100_000, 1_000_000]) if not is_next_day else None
-        self.sweep = None if ceiling is None else (ceiling, dice.randrange(ceiling))
+        ceiling = rng.choice([None, None, 100_000, 1_000_000]) if not is_next_day else None
+        self.sweep = None if ceiling is None else (ceiling, rng.randrange(ceiling))
         """What the first customer keeps on the one account at the end of a day: at most so much, and at least."""
         self.fen = fen
         self.transfer = 0
-        self.paid: list[tuple[date, int, Act]] = []
+        self.paid: list[tuple[date, int, Action]] = []
         """What customers have paid, and when, under which id."""
 
     def open(self, books: Books) -> None:
@@ -215,61 +215,61 @@ class Life:
         """Plans each day's actions. Most days have none."""
         days: list[list[Anything]] = []
         for day in range(self.days):
-            busy = day == 0 or self.dice.random() < 0.15
-            days.append([self.act() for _ in range(self.dice.randrange(1, 6) if busy else 0)])
-        if self.dice.random() < 0.5:
-            day, account = self.dice.randrange(2, self.days), self.dice.choice(sorted(self.limits))
+            busy = day == 0 or self.rng.random() < 0.15
+            days.append([self.next_action() for _ in range(self.rng.randrange(1, 6) if busy else 0)])
+        if self.rng.random() < 0.5:
+            day, account = self.rng.randrange(2, self.days), self.rng.choice(sorted(self.limits))
             days[day].append(Close(account))
-            again = day + self.dice.choice([0, 3, 40])
+            again = day + self.rng.choice([0, 3, 40])
             if self.sweep is None and again < self.days:
                 days[again].append(Reopen(account))
-        for _ in range(self.dice.randrange(4)):
-            days[self.dice.randrange(1, self.days)].append(TakeBack(self.dice.random()))
-        for _ in range(self.dice.randrange(4) if self.sweep is None else 0):
-            payer, other = self.dice.sample(sorted(self.limits), 2)
-            reserve = Reserve(payer, self.dice.choice([CASH, other]), self.dice.randrange(1, 300_000))
-            day = self.dice.randrange(self.days)
+        for _ in range(self.rng.randrange(4)):
+            days[self.rng.randrange(1, self.days)].append(TakeBack(self.rng.random()))
+        for _ in range(self.rng.randrange(4) if self.sweep is None else 0):
+            payer, other = self.rng.sample(sorted(self.limits), 2)
+            reserve = Reserve(payer, self.rng.choice([CASH, other]), self.rng.randrange(1, 300_000))
+            day = self.rng.randrange(self.days)
             days[day].append(reserve)
-            days[min(self.days - 1, day + self.dice.choice([0, 2, 35]))].append(
-                EndReservation(reserve, self.dice.choice([0, 0.4, 1]))
+            days[min(self.days - 1, day + self.rng.choice([0, 2, 35]))].append(
+                EndReservation(reserve, self.rng.choice([0, 0.4, 1]))
             )
         for product, terms in self.products.items():
-            if "annual_rate" in terms and self.dice.random() < 0.5:
-                days[self.dice.randrange(1, self.days)].append(NewRate(product, f"{self.dice.randrange(5, 900) / 100}"))
+            if "annual_rate" in terms and self.rng.random() < 0.5:
+                days[self.rng.randrange(1, self.days)].append(NewRate(product, f"{self.rng.randrange(5, 900) / 100}"))
         return days
 
-    def act(self) -> Act:
+    def next_action(self) -> Action:
         """Returns a random deposit, withdrawal or transfer."""
-        one, other = self.dice.sample(sorted(self.limits), 2)
-        payer, payee = self.dice.choice([(CASH, one), (CASH, one), (one, CASH), (one, other)])
-        counts = self.dice.choice([0, 0, 0, 1, 3, -1, -4]) if payer == CASH else 0
-        return Act(payer, payee, self.dice.choice([1, 4999, 250000, self.dice.randrange(1, 9_000_000)]), counts)
+        one, other = self.rng.sample(sorted(self.limits), 2)
+        payer, payee = self.rng.choice([(CASH, one), (CASH, one), (one, CASH), (one, other)])
+        counts = self.rng.choice([0, 0, 0, 1, 3, -1, -4]) if payer == CASH else 0
+        return Action(payer, payee, self.rng.choice([1, 4999, 250000, self.rng.randrange(1, 9_000_000)]), counts)
 
-    def send(self, books: Books, act: Act | Close | Reopen | NewRate, day: date) -> str:
+    def send(self, books: Books, action: Action | Close | Reopen | NewRate, day: date) -> str:
         """Sends an action to the ledger and returns its status."""
-        if isinstance(act, Close):
-            return books.does("close_deposit", account_id=account_id(act.account))
-        if isinstance(act, Reopen):
-            product = 201 - act.account % 2
-            return books.does("open_deposit", account_id=account_id(act.account), product_id=product)
-        if isinstance(act, NewRate):
-            terms = self.products[act.product]
-            changes = [{"on": str(day), "annual_rate": act.rate}]
-            return books.does("put_deposit_product", id=act.product, ledger=EURO, **{**terms, "changes": changes})
-        status = self.create(books, act)
-        if act.counts and status == "created":
-            value = {"transfer_id": self.transfer, "value_on": str(day + act.counts * DAY)}
-            return books.does("value_transfer", account_id=account_id(act.payee), **value)
+        if isinstance(action, Close):
+            return books.does("close_deposit", account_id=account_id(action.account))
+        if isinstance(action, Reopen):
+            product = 201 - action.account % 2
+            return books.does("open_deposit", account_id=account_id(action.account), product_id=product)
+        if isinstance(action, NewRate):
+            terms = self.products[action.product]
+            changes = [{"on": str(day), "annual_rate": action.rate}]
+            return books.does("put_deposit_product", id=action.product, ledger=EURO, **{**terms, "changes": changes})
+        status = self.create(books, action)
+        if action.counts and status == "created":
+            value = {"transfer_id": self.transfer, "value_on": str(day + action.counts * DAY)}
+            return books.does("value_transfer", account_id=account_id(action.payee), **value)
         return status
 
-    def create(self, books: Books, act: Act | Reserve, *flags: str, **fields: Any) -> str:
+    def create(self, books: Books, action: Action | Reserve, *flags: str, **fields: Any) -> str:
         """Sends a transfer with the next id and returns its status."""
         self.transfer += 1
         event = {
             "id": self.transfer,
-            "debit_account_id": act.payer if act.payer == CASH else account_id(act.payer),
-            "credit_account_id": act.payee if act.payee == CASH else account_id(act.payee),
-            "amount": str(act.amount),
+            "debit_account_id": action.payer if action.payer == CASH else account_id(action.payer),
+            "credit_account_id": action.payee if action.payee == CASH else account_id(action.payee),
+            "amount": str(action.amount),
             "ledger": EURO,
             "code": 10,
             "flags": list(flags),
@@ -277,29 +277,29 @@ class Life:
         }
         return books.does("create_transfers", events=[event])
 
-    def reserve(self, books: Books, act: Reserve, day: date) -> None:
+    def reserve(self, books: Books, action: Reserve, day: date) -> None:
         """Reserves funds, which keep earning interest but are unavailable to other payments."""
-        payer = self.deposits[act.payer]
-        status = self.create(books, act, "pending")
-        if (status == "created") != payer.has_room(act.amount):
-            raise Wrong(f"{day}: {act} returned {status}, with {payer.balance} on the account")
+        payer = self.deposits[action.payer]
+        status = self.create(books, action, "pending")
+        if (status == "created") != payer.has_room(action.amount):
+            raise Wrong(f"{day}: {action} returned {status}, with {payer.balance} on the account")
         if status == "created":
-            act.transfer = self.transfer
-            payer.reserved += act.amount
+            action.transfer = self.transfer
+            payer.reserved += action.amount
 
-    def end_reservation(self, books: Books, act: EndReservation, day: date) -> None:
+    def end_reservation(self, books: Books, action: EndReservation, day: date) -> None:
         """Ends a reservation. It counts as a payment only when it is posted."""
-        if not act.of.transfer:
+        if not action.of.transfer:
             return
-        paid = Act(act.of.payer, act.of.payee, int(act.of.amount * act.share))
+        paid = Action(action.of.payer, action.of.payee, int(action.of.amount * action.share))
         end = "post_pending_transfer" if paid.amount else "void_pending_transfer"
-        if (status := self.create(books, paid, end, pending_id=str(act.of.transfer))) != "created":
-            raise Wrong(f"{day}: {act} is answered {status}")
-        self.deposits[act.of.payer].reserved -= act.of.amount
+        if (status := self.create(books, paid, end, pending_id=str(action.of.transfer))) != "created":
+            raise Wrong(f"{day}: {action} is answered {status}")
+        self.deposits[action.of.payer].reserved -= action.of.amount
         if paid.amount:
             self.moves(paid, day)
 
-    def take_back(self, books: Books, act: TakeBack, day: date) -> None:
+    def take_back(self, books: Books, action: TakeBack, day: date) -> None:
         """Reverses a payment as if it had never been made, including its charges. Only available funds can be returned."""
         begins = (day.replace(day=1) - DAY).replace(day=1)
         # Skip accounts that were closed or reopened in the meantime.
@@ -307,7 +307,7 @@ class Life:
         recent = [one for one in self.paid if one[0] >= begins and is_as_before[one[2].payer]]
         if not recent:
             return
-        paid = recent[int(act.chance * len(recent))]
+        paid = recent[int(action.chance * len(recent))]
         self.paid.remove(paid)
         on, transfer, payment = paid
         event = {
@@ -337,36 +337,36 @@ class Life:
                 payee.taken_back.append((on, day, payment.amount))
             payee.movements.append((day, -payment.amount))
 
-    def carry_out(self, books: Books, act: Anything, day: date) -> None:
+    def carry_out(self, books: Books, action: Anything, day: date) -> None:
         """Executes an action, and checks that the ledger accepts it if and only if the model does."""
-        if isinstance(act, TakeBack):
-            return self.take_back(books, act, day)
-        if isinstance(act, Reserve):
-            return self.reserve(books, act, day)
-        if isinstance(act, EndReservation):
-            return self.end_reservation(books, act, day)
-        if isinstance(act, Act) and act.counts < 0 and len(self.deposits[act.payee].lines) < -act.counts:
+        if isinstance(action, TakeBack):
+            return self.take_back(books, action, day)
+        if isinstance(action, Reserve):
+            return self.reserve(books, action, day)
+        if isinstance(action, EndReservation):
+            return self.end_reservation(books, action, day)
+        if isinstance(action, Action) and action.counts < 0 and len(self.deposits[action.payee].lines) < -action.counts:
             # The interest of those days is already posted.
-            act.counts = 0
-        status = self.send(books, act, day)
-        if isinstance(act, Close):
-            self.deposits[act.account].closes(day)
-        elif isinstance(act, Reopen):
-            self.reopen(act.account, day)
-        elif isinstance(act, NewRate):
-            self.products[act.product]["changes"] = [{"on": str(day), "annual_rate": act.rate}]
+            action.counts = 0
+        status = self.send(books, action, day)
+        if isinstance(action, Close):
+            self.deposits[action.account].closes(day)
+        elif isinstance(action, Reopen):
+            self.reopen(action.account, day)
+        elif isinstance(action, NewRate):
+            self.products[action.product]["changes"] = [{"on": str(day), "annual_rate": action.rate}]
         else:
-            payer = self.deposits.get(act.payer)
-            is_allowed = payer is None or payer.has_room(act.amount)
-            if act.counts and status == "deposit_not_found" and self.deposits[act.payee].is_closed:
+            payer = self.deposits.get(action.payer)
+            is_allowed = payer is None or payer.has_room(action.amount)
+            if action.counts and status == "deposit_not_found" and self.deposits[action.payee].is_closed:
                 status = "created"
             if (status == "created") != is_allowed:
-                raise Wrong(f"{day}: {act} returned {status}, with {payer and payer.balance} on the account")
+                raise Wrong(f"{day}: {action} returned {status}, with {payer and payer.balance} on the account")
             if is_allowed:
-                self.moves(act, day)
+                self.moves(action, day)
             return
         if status != "created":
-            raise Wrong(f"{day}: {act} is answered {status}")
+            raise Wrong(f"{day}: {action} is answered {status}")
 
     def reopen(self, account: int, day: date) -> None:
         """Reopens a deposit. A month is charged only once, under whichever product. The balance counts as deposited that day,
@@ -381,20 +381,20 @@ class Life:
             again.charged = before.charged
         self.deposits[account] = again
 
-    def moves(self, act: Act, day: date) -> None:
+    def moves(self, action: Action, day: date) -> None:
         """Moves money between two accounts."""
-        if (payer := self.deposits.get(act.payer)) is not None:
-            payer.movements.append((day, -act.amount))
-            self.paid.append((day, self.transfer, act))
-            if act.payer // 2 == act.payee // 2:
-                payer.moves(-act.amount, day)
+        if (payer := self.deposits.get(action.payer)) is not None:
+            payer.movements.append((day, -action.amount))
+            self.paid.append((day, self.transfer, action))
+            if action.payer // 2 == action.payee // 2:
+                payer.moves(-action.amount, day)
             else:
-                payer.pays(act.amount, day)
-        if (payee := self.deposits.get(act.payee)) is not None:
-            payee.moves(act.amount, day)
-            payee.movements.append((day + act.counts * DAY, act.amount))
-            if act.counts:
-                payee.counts_from(act.amount, day, day + act.counts * DAY)
+                payer.pays(action.amount, day)
+        if (payee := self.deposits.get(action.payee)) is not None:
+            payee.moves(action.amount, day)
+            payee.movements.append((day + action.counts * DAY, action.amount))
+            if action.counts:
+                payee.counts_from(action.amount, day, day + action.counts * DAY)
 
     def compare(self, books: Books, day: date) -> None:
         """Compares each account and deposit, and the totals of the bank's own accounts."""
@@ -429,13 +429,13 @@ class Life:
 
     def run(self) -> None:
         """Closes each day separately and compares, then repeats with several days closed at once."""
-        books = Books.of_a_life(self.fen, self.dice, EURO)
+        books = Books.of_a_life(self.fen, self.rng, EURO)
         try:
             self.open(books)
-            for place, acts in enumerate(self.plan()):
+            for place, actions in enumerate(self.plan()):
                 day = self.first + place * DAY
-                for act in acts:
-                    self.carry_out(books, act, day)
+                for action in actions:
+                    self.carry_out(books, action, day)
                 books.ends_day(day)
                 self.sweeps(day)
                 for deposit in self.deposits.values():

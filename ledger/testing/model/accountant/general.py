@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from books import Books, Wrong, same
-from reckoning import DAY, months_later, rounded
+from deposit_model import DAY, months_later, rounded
 
 YUAN, DOLLAR = 156, 840
 NAMES = {YUAN: "CNY", DOLLAR: "USD"}
@@ -42,10 +42,10 @@ class GeneralLedger:
     """The scenario of two years of a small bank, whose business year starts in any month."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        dice = self.dice = random.Random(seed)
+        rng = self.rng = random.Random(seed)
         self.fen = fen
         self.folder = Path(tempfile.mkdtemp(prefix="accountant-"))
-        self.first = date(2026, dice.randrange(1, 13), 1)
+        self.first = date(2026, rng.randrange(1, 13), 1)
         self.day = self.first
         self.entries: list[Entry] = []
         self.closed: list[tuple[date, date]] = []
@@ -95,7 +95,7 @@ class GeneralLedger:
 
     def set_rate(self) -> None:
         """Sets the dollar's exchange rate from today on."""
-        self.rates[self.day] = Fraction(self.dice.randrange(65_000, 75_000), 10_000)
+        self.rates[self.day] = Fraction(self.rng.randrange(65_000, 75_000), 10_000)
         lines = [f"USD,{float(rate):.4f},{day}" for day, rate in self.rates.items()]
         (self.folder / "rates.csv").write_text("\n".join(["currency,rate,date", *lines, ""]))
 
@@ -113,17 +113,17 @@ class GeneralLedger:
         for month in range(12):
             books = Books(self.fen, str(self.folder / "books"))
             begins = months_later(self.day, 1)
-            for _ in range(self.dice.randrange(1, 4)):
-                for _ in range(self.dice.randrange(1, 4)):
+            for _ in range(self.rng.randrange(1, 4)):
+                for _ in range(self.rng.randrange(1, 4)):
                     pairs = [(CASH, CUSTOMER), (CUSTOMER, EARNED), (SALARIES, CUSTOMER), (SALARIES, DUE), (CUSTOMER, CASH)]
-                    debit, credit = self.dice.choice(pairs)
-                    self.pay(books, self.dice.choice([YUAN, YUAN, DOLLAR]), debit, credit, self.dice.randrange(1, 1_000_000))
-                self.day = min(begins - DAY, self.day + self.dice.randrange(1, 9) * DAY)
+                    debit, credit = self.rng.choice(pairs)
+                    self.pay(books, self.rng.choice([YUAN, YUAN, DOLLAR]), debit, credit, self.rng.randrange(1, 1_000_000))
+                self.day = min(begins - DAY, self.day + self.rng.randrange(1, 9) * DAY)
                 books.must("day_end", through=str(self.day - DAY)) if self.day > self.first else None
             books.close()
-            if self.dice.random() < 0.4:
+            if self.rng.random() < 0.4:
                 self.set_rate()
-            if month == 11 or self.dice.random() < 0.3:
+            if month == 11 or self.rng.random() < 0.3:
                 self.revalue()
             books = Books(self.fen, str(self.folder / "books"))
             books.must("day_end", through=str(begins - DAY))
@@ -140,11 +140,11 @@ class GeneralLedger:
 
     def late_entries(self) -> None:
         """Books audit adjustments that count in the past year."""
-        for _ in range(self.dice.randrange(3)):
-            day = self.day - self.dice.randrange(1, 300) * DAY
+        for _ in range(self.rng.randrange(3)):
+            day = self.day - self.rng.randrange(1, 300) * DAY
             if day < self.first or any(day <= last for _, last in self.closed):
                 continue
-            amount = self.dice.randrange(1, 100_000)
+            amount = self.rng.randrange(1, 100_000)
             self.tool("adjust", str(day), str(SALARIES), str(DUE), f"{amount / 100:.2f}")
             self.entries.append(Entry(day, YUAN, PLACES[SALARIES], PLACES[DUE], amount))
 
@@ -169,8 +169,8 @@ class GeneralLedger:
         """Compares income statements for the year and for random periods, and balance sheets for random days."""
         begins, ends = months_later(self.first, 12 * number), self.day - DAY
         periods = [(begins, ends)]
-        one = begins + self.dice.randrange(1, 300) * DAY
-        periods.append((one, min(ends, one + self.dice.randrange(1, 90) * DAY)))
+        one = begins + self.rng.randrange(1, 300) * DAY
+        periods.append((one, min(ends, one + self.rng.randrange(1, 90) * DAY)))
         for period in periods:
             told, right = self.income(*period), dict[str, int]()
             for ledger, name in NAMES.items():
@@ -178,7 +178,7 @@ class GeneralLedger:
                 right |= {f"{name} {place}": sums.get(place, 0) for place in ("4100", "5200")}
             about = f"income from {period[0]} to {period[1]}, business years from {self.first}"
             same(about, {**dict.fromkeys(right, 0), **told}, right)
-        self.look_at_balance(self.dice.choice([ends, one]))
+        self.look_at_balance(self.rng.choice([ends, one]))
 
     def look_at_balance(self, day: date) -> None:
         """Compares assets, liabilities and equity in both currencies at the end of a day."""

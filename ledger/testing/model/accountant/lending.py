@@ -12,7 +12,7 @@ from datetime import date
 from fractions import Fraction
 from typing import Any
 
-from reckoning import DAY, months_later, rounded
+from deposit_model import DAY, months_later, rounded
 
 PARTS = ("penalties", "fees", "interest", "principal")
 """In the order in which money pays them."""

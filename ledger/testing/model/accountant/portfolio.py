@@ -16,8 +16,8 @@ from typing import Any
 
 import tomllib
 from books import Books, Wrong, same
+from deposit_model import DAY, rounded
 from lending import CLASSES, PARTS, Loan
-from reckoning import DAY, rounded
 
 YUAN = 156
 CASH = 2
@@ -53,31 +53,31 @@ def published_terms(name: str) -> dict[str, Any]:
     return tomllib.loads(re.sub(amount, r"\1\2", (EXAMPLES / f"{name}.toml").read_text()))
 
 
-def random_terms(dice: random.Random) -> dict[str, Any]:
+def random_terms(rng: random.Random) -> dict[str, Any]:
     """Returns realistic random terms."""
-    if dice.random() < 0.5:
+    if rng.random() < 0.5:
         names = ["consumer-loan", "home-renovation", "microloan", "receivable", "start-up", "tuition"]
-        return published_terms(dice.choice(names))
-    is_annuity = dice.random() < 0.4
+        return published_terms(rng.choice(names))
+    is_annuity = rng.random() < 0.4
     terms: dict[str, Any] = {
         "id": "301",
         "ledger": YUAN,
         "rate_per": "year",
-        "period": {"unit": "month", "every": dice.choice([1, 1, 1, 3]) if not is_annuity else 1},
-        "amortisation": "equal_instalment" if is_annuity else dice.choice(["equal_principal", "interest_only", "bullet"]),
+        "period": {"unit": "month", "every": rng.choice([1, 1, 1, 3]) if not is_annuity else 1},
+        "amortisation": "equal_instalment" if is_annuity else rng.choice(["equal_principal", "interest_only", "bullet"]),
         "interest": "declining",
         "interest_accrual": "per_period" if is_annuity else "daily",
-        "day_count": "30/360" if is_annuity else dice.choice(["act/360", "act/365"]),
-        "rounding": {"mode": dice.choice(["half_up", "half_even"]), "to": "1"},
-        "penalty_multiple": dice.choice(["0", "1", "1.5"]),
+        "day_count": "30/360" if is_annuity else rng.choice(["act/360", "act/365"]),
+        "rounding": {"mode": rng.choice(["half_up", "half_even"]), "to": "1"},
+        "penalty_multiple": rng.choice(["0", "1", "1.5"]),
         "provisioning": {"normal": "1", "special_mention": "3", "substandard": "25", "doubtful": "50", "loss": "100"},
     }
     if terms["amortisation"] == "bullet":
         terms["period"]["every"] = 6
-    if dice.random() < 0.5:
-        terms["funders"] = [{"id": "900001", "share": dice.choice(["50", "70", "85"])}]
-    if dice.random() < 0.4:
-        terms["compensation"] = {"party": "900002", "share": dice.choice(["50", "80"])}
+    if rng.random() < 0.5:
+        terms["funders"] = [{"id": "900001", "share": rng.choice(["50", "70", "85"])}]
+    if rng.random() < 0.4:
+        terms["compensation"] = {"party": "900002", "share": rng.choice(["50", "80"])}
     return terms
 
 
@@ -100,10 +100,10 @@ class Portfolio:
     """The scenario of a lender with a few borrowers, some of whom pay late, overpay or default."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        dice = self.dice = random.Random(seed)
+        rng = self.rng = random.Random(seed)
         self.fen = fen
-        self.terms = random_terms(dice)
-        self.first = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
+        self.terms = random_terms(rng)
+        self.first = date(2026, rng.randrange(1, 13), rng.randrange(1, 29))
         funders = self.terms.get("funders", [])
         self.shares = Shares(Fraction(funders[0]["share"]) / 100 if funders else Fraction(0))
         self.loans: list[Loan] = []
@@ -121,22 +121,22 @@ class Portfolio:
         """Creates the product, the bank's cash account, and funded borrowers with their loans."""
         books.must("put_product", **self.terms)
         books.must("create_accounts", events=[{"id": CASH, "ledger": YUAN, "code": 1001}])
-        for number in range(self.dice.randrange(1, 4)):
+        for number in range(self.rng.randrange(1, 4)):
             self.lend(books, number)
 
     def lend(self, books: Books, number: int) -> None:
         """Disburses one loan within the product's limits."""
-        terms, dice = self.terms, self.dice
+        terms, rng = self.terms, self.rng
         account, low = 7 + number << 64, int(terms.get("amount_min", 10_000))
         high = min(int(terms.get("amount_max", 30_000_000)), low * 40)
-        amount = dice.randrange(low, high)
-        rate = Fraction(terms["annual_rate"]) if "annual_rate" in terms else Fraction(dice.randrange(400, 600), 100)
+        amount = rng.randrange(low, high)
+        rate = Fraction(terms["annual_rate"]) if "annual_rate" in terms else Fraction(rng.randrange(400, 600), 100)
         stated: dict[str, Any] = {}
         if "annual_rate" not in terms:
             rate = rate / 200 if terms["rate_per"] == "day" else rate
             stated["daily_rate" if terms["rate_per"] == "day" else "annual_rate"] = f"{float(rate):.6f}"
         least, most = int(terms.get("periods_min", 3)), min(14, int(terms.get("periods_max", 14)))
-        periods = int(terms.get("periods") or dice.randrange(least, most))
+        periods = int(terms.get("periods") or rng.randrange(least, most))
         if terms["amortisation"] == "bullet":
             periods = 1
         if "periods" not in terms:
@@ -157,14 +157,14 @@ class Portfolio:
         event = {"id": self.transfer, "debit_account_id": payer, "credit_account_id": payee, "amount": str(amount)}
         books.must("create_transfers", events=[{**event, "ledger": YUAN, "code": 1}])
 
-    def act(self, books: Books, loan: Loan, day: date) -> None:
+    def next_action(self, books: Books, loan: Loan, day: date) -> None:
         """Performs the day's action of the borrower or the bank on a loan."""
         before, spent = copy.deepcopy(loan), 0
         event = {"id": self.number(), "loan_id": loan.number, "effective_on": str(day)}
         due, all_owed = loan.due_by(day), loan.due_by(date.max)
-        way = self.dice.random()
+        way = self.rng.random()
         if loan.lost is not None:
-            amount = self.dice.randrange(1, max(2, sum(loan.lost.values()) // 5))
+            amount = self.rng.randrange(1, max(2, sum(loan.lost.values()) // 5))
             if loan.recovered + amount > sum(loan.lost.values()):
                 return
             if amount > self.purses[loan.account]:
@@ -178,8 +178,8 @@ class Portfolio:
         elif all_owed == 0:
             return
         elif way < 0.65:
-            amounts = [due, due, due, self.dice.randrange(1, max(2, all_owed)), min(all_owed, due + self.dice.randrange(1000))]
-            if (amount := self.dice.choice(amounts)) == 0:
+            amounts = [due, due, due, self.rng.randrange(1, max(2, all_owed)), min(all_owed, due + self.rng.randrange(1000))]
+            if (amount := self.rng.choice(amounts)) == 0:
                 return
             if amount > self.purses[loan.account]:
                 self.move(books, CASH, loan.account, amount)
@@ -188,15 +188,15 @@ class Portfolio:
             loan.hold(day)
             loan.repays(amount, day)
         elif way < 0.72:
-            kind = self.dice.choice(["fee", "penalty"])
+            kind = self.rng.choice(["fee", "penalty"])
             if day > loan.rows[-1].due_on:
                 return
-            amount = self.dice.randrange(1, 5000)
+            amount = self.rng.randrange(1, 5000)
             books.must("charge", **event, kind=kind, amount=str(amount), due_on=str(day))
             loan.hold(day)
             loan.charge({"fee": "fees", "penalty": "penalties"}[kind], amount, day)
         elif way < 0.78 and loan.owed("penalties"):
-            amount = self.dice.randrange(1, loan.owed("penalties") + 1)
+            amount = self.rng.randrange(1, loan.owed("penalties") + 1)
             books.must("waive", **event, kind="penalty", amount=str(amount))
             loan.hold(day)
             loan.waive("penalties", amount)
@@ -210,7 +210,7 @@ class Portfolio:
             books.must("sell", **event, owner=77)
             self.sell(loan, day)
         elif way > 0.9 and self.is_clean(loan, day) and self.terms.get("prepayment") in ("smaller_instalments", "shorten_term"):
-            spent = self.dice.randrange(loan.owed("principal") // 4, loan.owed("principal") // 2)
+            spent = self.rng.randrange(loan.owed("principal") // 4, loan.owed("principal") // 2)
             if spent > self.purses[loan.account]:
                 self.move(books, CASH, loan.account, spent)
             books.must("prepay", **event, amount=str(spent))
@@ -226,7 +226,7 @@ class Portfolio:
             books.must("prepay", **event, amount=str(spent))
         else:
             return
-        if self.dice.random() < 0.1:
+        if self.rng.random() < 0.1:
             books.must("reverse", id=self.number(), loan_id=loan.number, effective_on=str(day), event_id=event["id"])
             self.loans[self.loans.index(loan)], spent = before, 0
         self.purses[loan.account] -= spent
@@ -238,7 +238,7 @@ class Portfolio:
     def defer(self, books: Books, loan: Loan, day: date, event: dict[str, Any]) -> None:
         """Moves the next due date. Interest follows the number of days."""
         due_on = next(row.due_on for row in loan.rows if row.due_on > day)
-        books.must("reschedule", **event, **{"from": str(due_on), "to": str(due_on + self.dice.randrange(1, 10) * DAY)})
+        books.must("reschedule", **event, **{"from": str(due_on), "to": str(due_on + self.rng.randrange(1, 10) * DAY)})
         (told,) = books.ask("lookup_loans", ids=[str(loan.number)])
         if wrong := loan.takes_up(told["instalments"], 0, day):
             raise Wrong(f"{day}, loan {loan.number}, due on {due_on} and later: {wrong}; {self.terms}")
@@ -388,15 +388,15 @@ class Portfolio:
 
     def run(self) -> None:
         """Runs until every loan is repaid or written off, and all parties have settled."""
-        books = Books.of_a_life(self.fen, self.dice, YUAN)
+        books = Books.of_a_life(self.fen, self.rng, YUAN)
         try:
             self.open(books)
             day, last = self.first, max(loan.rows[-1].due_on for loan in self.loans) + 60 * DAY
             while day < min(last, self.first + 600 * DAY):
                 for loan in list(self.loans):
                     is_due = any(row.due_on == day for row in loan.rows)
-                    if self.dice.random() < (0.6 if is_due else 0.03):
-                        self.act(books, loan, day)
+                    if self.rng.random() < (0.6 if is_due else 0.03):
+                        self.next_action(books, loan, day)
                 books.ends_day(day)
                 self.ends_day(day)
                 day += DAY

@@ -13,8 +13,8 @@ from typing import Any
 
 from books import Books, Wrong
 from by_day import LOAN, ByDay, due_days
+from deposit_model import DAY
 from lending import CLASSES
-from reckoning import DAY
 
 SUBSIDY_POINTS = 1
 
@@ -25,10 +25,10 @@ class Rescheduled(ByDay):
     def __init__(self, fen: str, seed: int) -> None:
         super().__init__(fen, seed)
         self.terms |= {
-            "periods": self.dice.randrange(3, 8),
-            "amortisation": self.dice.choice(["equal_instalment", "equal_instalment", "equal_principal", "interest_only"]),
+            "periods": self.rng.randrange(3, 8),
+            "amortisation": self.rng.choice(["equal_instalment", "equal_instalment", "equal_principal", "interest_only"]),
             "prepayment": "keep_instalments",
-            "in_advance": self.dice.choice(["next_instalments", "last_instalments", "spread"]),
+            "in_advance": self.rng.choice(["next_instalments", "last_instalments", "spread"]),
             "settlement_day_bears_interest": False,
             "rate_min": "3",
             "rate_max": "8",
@@ -42,29 +42,29 @@ class Rescheduled(ByDay):
         if "subsidy" in self.terms:
             self.subsidy += in_time * SUBSIDY_POINTS / self.rate
 
-    def act(self, books: Books, loan: dict[str, Any]) -> None:
+    def next_action(self, books: Books, loan: dict[str, Any]) -> None:
         """Pays what is due after about a month, and occasionally pays more or has the loan rescheduled."""
         unpaid = [row for row in loan["instalments"] if any(map(int, row["outstanding"].values()))]
         due = sum(sum(map(int, row["outstanding"].values())) for row in unpaid if row["due_on"] <= str(self.day))
-        chance = self.dice.random()
+        chance = self.rng.random()
         if chance < 0.03:
             self.pay(books, "repay", due)
         elif chance < 0.05 and self.terms["interest_on"] == "balance":
-            self.pay(books, "repay", due + (int(loan["payoff"]) - due) * self.dice.randrange(10, 80) // 100)
+            self.pay(books, "repay", due + (int(loan["payoff"]) - due) * self.rng.randrange(10, 80) // 100)
         elif chance > 0.96:
             self.reschedule(books, loan, [row["due_on"] for row in unpaid if row["kind"] == "instalment"])
 
     def reschedule(self, books: Books, loan: dict[str, Any], unpaid: list[str]) -> None:
         """Moves the oldest unpaid instalment or changes the rate."""
-        if unpaid and unpaid[0] < str(self.day) and self.dice.random() < 0.5:
-            to = max(date.fromisoformat(unpaid[0]), self.day) + self.dice.randrange(1, 40) * DAY
+        if unpaid and unpaid[0] < str(self.day) and self.rng.random() < 0.5:
+            to = max(date.fromisoformat(unpaid[0]), self.day) + self.rng.randrange(1, 40) * DAY
             self.does(books, "reschedule", **{"from": unpaid[0], "to": str(to)})
         elif str(self.day) < due_days(loan)[-1]:
-            outside = self.dice.choice(["2.99", "8.01"])
+            outside = self.rng.choice(["2.99", "8.01"])
             status = books.does("reschedule", id=5000 + len(self.story), loan_id=LOAN, effective_on=str(self.day), rate=outside)
             if status != "rate_outside_product":
                 raise Wrong(f"{self.day}: a rate of {outside} % has the status {status}; {self.story}, {self.terms}")
-            self.rate = Fraction(self.dice.randrange(300, 800), 100)
+            self.rate = Fraction(self.rng.randrange(300, 800), 100)
             self.does(books, "reschedule", rate=f"{float(self.rate):.2f}")
         after = books.ask("lookup_loans", ids=[str(LOAN)])[0]
         if CLASSES.index(after["class"]) < CLASSES.index(loan["class"]):

@@ -77,20 +77,20 @@ class Spending:
 
     def live(self, books: Asked) -> None:
         """Runs the days' payments and checks every status."""
-        dice = random.Random(self.seed)
+        rng = random.Random(self.seed)
         books.must("create_accounts", events=[{"id": 1, "ledger": YUAN, "code": 1}])
         for number in (5, 6, 7):
-            customer = Customer(number, dice.randrange(1, 50) * 100, dice.randrange(50, 400) * 100)
+            customer = Customer(number, rng.randrange(1, 50) * 100, rng.randrange(50, 400) * 100)
             self.customers.append(customer)
             for place, ledger in enumerate((YUAN, YUAN, DOLLAR)):
                 books.must("create_accounts", events=[{"id": customer.account(place), "ledger": ledger, "code": 1}])
                 limits = {"ledger": YUAN, "day_max": str(customer.day_max), "year_max": str(customer.year_max)}
                 books.must("set_customer", account_id=customer.account(place), state="active", **limits)
         books.must("day_end", through=str(FIRST - timedelta(days=1)))
-        for _ in range(dice.randrange(5, 20)):
-            for _ in range(dice.randrange(12)):
-                act = dice.choice([self.pay, self.pay, self.pay_in_dollars, self.pay_by_way, self.reserve, self.end])
-                act(books, dice)
+        for _ in range(rng.randrange(5, 20)):
+            for _ in range(rng.randrange(12)):
+                action = rng.choice([self.pay, self.pay, self.pay_in_dollars, self.pay_by_way, self.reserve, self.end])
+                action(books, rng)
             books.must("day_end", through=str(self.day))
             before, self.day = self.day, self.day + timedelta(days=1)
             for customer in self.customers:
@@ -110,52 +110,52 @@ class Spending:
             spent = [(one.number, one.today, one.day_max, one.this_year, one.year_max) for one in self.customers]
             raise WrongLimit(f"{self.day}: {events} returned {told}, expected {statuses}; spent {spent}")
 
-    def two(self, dice: random.Random) -> tuple[Customer, int, int]:
+    def two(self, rng: random.Random) -> tuple[Customer, int, int]:
         """Chooses a payer, a payee among other customers and the bank, and an amount."""
-        payer, payee = dice.sample(self.customers, 2)
-        amount = dice.choice([1, payer.day_max - payer.today, payer.day_max, dice.randrange(1, 3000)])
-        return payer, dice.choice([1, payee.account(dice.randrange(2))]), max(1, amount)
+        payer, payee = rng.sample(self.customers, 2)
+        amount = rng.choice([1, payer.day_max - payer.today, payer.day_max, rng.randrange(1, 3000)])
+        return payer, rng.choice([1, payee.account(rng.randrange(2))]), max(1, amount)
 
-    def pay(self, books: Asked, dice: random.Random) -> None:
+    def pay(self, books: Asked, rng: random.Random) -> None:
         """Pays a third party, or moves money between the customer's own accounts."""
-        payer, payee, amount = self.two(dice)
-        if dice.random() < 0.3:
+        payer, payee, amount = self.two(rng)
+        if rng.random() < 0.3:
             self.expect(books, [self.event(payer.account(0), payer.account(1), amount)], ["created"])
             return
         status = payer.may_pay(amount)
-        self.expect(books, [self.event(payer.account(dice.randrange(2)), payee, amount)], [status])
+        self.expect(books, [self.event(payer.account(rng.randrange(2)), payee, amount)], [status])
         payer.pays(amount if status == "created" else 0)
 
-    def pay_in_dollars(self, books: Asked, dice: random.Random) -> None:
+    def pay_in_dollars(self, books: Asked, rng: random.Random) -> None:
         """Pays in dollars, which a yuan limit ignores."""
-        payer, payee = dice.sample(self.customers, 2)
-        event = self.event(payer.account(2), payee.account(2), dice.randrange(1, 10**7), DOLLAR)
+        payer, payee = rng.sample(self.customers, 2)
+        event = self.event(payer.account(2), payee.account(2), rng.randrange(1, 10**7), DOLLAR)
         self.expect(books, [event], ["created"])
 
-    def pay_by_way(self, books: Asked, dice: random.Random) -> None:
+    def pay_by_way(self, books: Asked, rng: random.Random) -> None:
         """Sends a chain: to the customer's other account, and from there to a third party."""
-        payer, payee, amount = self.two(dice)
+        payer, payee, amount = self.two(rng)
         first = self.event(payer.account(0), payer.account(1), amount, flags=["linked"])
         status = payer.may_pay(amount)
         statuses = ["created" if status == "created" else "linked_event_failed", status]
         self.expect(books, [first, self.event(payer.account(1), payee, amount)], statuses)
         payer.pays(amount if status == "created" else 0)
 
-    def reserve(self, books: Asked, dice: random.Random) -> None:
+    def reserve(self, books: Asked, rng: random.Random) -> None:
         """Reserves an amount, which counts like a payment."""
-        payer, payee, amount = self.two(dice)
+        payer, payee, amount = self.two(rng)
         event, status = self.event(payer.account(0), payee, amount, flags=["pending"]), payer.may_pay(amount)
         self.expect(books, [event], [status])
         if status == "created":
             payer.pays(amount)
             self.open.append(Reservation(payer, amount, self.day, event["id"]))
 
-    def end(self, books: Asked, dice: random.Random) -> None:
+    def end(self, books: Asked, rng: random.Random) -> None:
         """Posts or releases a reservation, on the same day or later."""
         if not self.open:
             return
-        one = self.open.pop(dice.randrange(len(self.open)))
-        posted = dice.choice([0, one.amount, dice.randrange(one.amount + 1)])
+        one = self.open.pop(rng.randrange(len(self.open)))
+        posted = rng.choice([0, one.amount, rng.randrange(one.amount + 1)])
         flag = "post_pending_transfer" if posted else "void_pending_transfer"
         self.transfer += 1
         event = {"id": self.transfer, "pending_id": one.id, "amount": str(posted), "flags": [flag]}

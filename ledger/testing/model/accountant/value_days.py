@@ -18,7 +18,7 @@ from datetime import date
 from fractions import Fraction
 
 from books import Books, Wrong, same
-from reckoning import DAY, day_share, ends_period, minor, rounded
+from deposit_model import DAY, day_share, ends_period, minor, rounded
 
 CASH, ACCOUNT, PRODUCT, YUAN = 1, 5 << 64, 301, 156
 
@@ -57,14 +57,14 @@ class ValueDays:
     """The scenario of one account over some months."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        self.dice = dice = random.Random(seed)
+        self.rng = rng = random.Random(seed)
         self.fen = fen
-        self.first = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
-        self.days = dice.randrange(60, 400)
-        self.rate = f"{dice.randrange(100, 2400) / 100}"
-        self.count = dice.choice(["act/365", "act/360", "30/360"])
-        self.posting = {"every": dice.choice(["month", "month", "quarter"]), "booked": dice.choice(["last_day", "next_day"])}
-        self.states = dice.random() < 0.7
+        self.first = date(2026, rng.randrange(1, 13), rng.randrange(1, 29))
+        self.days = rng.randrange(60, 400)
+        self.rate = f"{rng.randrange(100, 2400) / 100}"
+        self.count = rng.choice(["act/365", "act/360", "30/360"])
+        self.posting = {"every": rng.choice(["month", "month", "quarter"]), "booked": rng.choice(["last_day", "next_day"])}
+        self.states = rng.random() < 0.7
         """Whether the bank's programs state what posted interest lacks, or leave that to the books."""
         self.entries: list[Entry] = []
 
@@ -108,7 +108,7 @@ class ValueDays:
 
     def pay(self, books: Books, day: date) -> None:
         """Makes a random deposit or withdrawal. The first deposit is never withdrawn."""
-        amount = self.dice.choice([1, -1, -1]) * self.dice.randrange(1, 300_000)
+        amount = self.rng.choice([1, -1, -1]) * self.rng.randrange(1, 300_000)
         if not self.entries:
             amount = 30_000_000
         self.book(books, Entry(len(self.entries) + 1, amount, day, day))
@@ -125,11 +125,11 @@ class ValueDays:
         open_ones = [one for one in self.entries[1:] if not one.is_taken_back and one.number < 1 << 64]
         if not open_ones:
             return
-        paid = self.dice.choice([open_ones[-1], self.dice.choice(open_ones)])
+        paid = self.rng.choice([open_ones[-1], self.rng.choice(open_ones)])
         paid.is_taken_back = True
         back = Entry(uuid.uuid5(uuid.UUID(int=paid.number), "reversal").int, -paid.amount, day, day, takes_back=paid)
         self.book(books, back, user_data_128=str(paid.number))
-        if paid.counts != day and self.dice.random() < 0.8:
+        if paid.counts != day and self.rng.random() < 0.8:
             self.value(books, back, paid.counts, day)
 
     def value(self, books: Books, entry: Entry, counts: date, today: date) -> None:
@@ -143,20 +143,20 @@ class ValueDays:
         stated = {"interest": str(lacks), "tax": "0"} if self.states else {}
         books.must("value_transfer", account_id=ACCOUNT, transfer_id=str(entry.number), value_on=str(counts), **stated)
 
-    def act(self, books: Books, day: date) -> None:
+    def next_action(self, books: Books, day: date) -> None:
         """Performs the day's action on the account."""
-        what = self.dice.random()
+        what = self.rng.random()
         if what < 0.6:
             self.pay(books, day)
         elif what < 0.8:
             self.take_back(books, day)
         elif len(self.entries) > 1:
-            entry = self.dice.choice(self.entries[1:])
-            self.value(books, entry, self.first + self.dice.randrange((day - self.first).days + 1) * DAY, day)
+            entry = self.rng.choice(self.entries[1:])
+            self.value(books, entry, self.first + self.rng.randrange((day - self.first).days + 1) * DAY, day)
 
     def run(self) -> None:
         """Closes each day separately and compares."""
-        is_told = self.dice.random() < 0.15
+        is_told = self.rng.random() < 0.15
         books = Books(self.fen, tempfile.mkdtemp(prefix="accountant-") if is_told else None)
         try:
             books.must("create_accounts", events=[{"id": id_, "ledger": YUAN, "code": 1} for id_ in (CASH, ACCOUNT)])
@@ -165,11 +165,11 @@ class ValueDays:
             books.must("open_deposit", account_id=ACCOUNT, product_id=PRODUCT, effective_on=str(self.first))
             self.pay(books, self.first)
             for day in (self.first + number * DAY for number in range(self.days)):
-                for _ in range(self.dice.choice([0] * 9 + [1, 2, 3])):
-                    self.act(books, day)
+                for _ in range(self.rng.choice([0] * 9 + [1, 2, 3])):
+                    self.next_action(books, day)
                 books.must("day_end", through=str(day))
                 self.compare(books, day)
-            if self.dice.random() < 0.3:
+            if self.rng.random() < 0.3:
                 books.must_be_the_same_in_leaps(YUAN)
             if is_told:
                 books.stop()

@@ -10,7 +10,7 @@ use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Behaviour, Book, Command, Position,
     Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
-use fen_json::report::{Report, ReportAnswers};
+use fen_json::report::{Report, ReportResults};
 
 /// A book and its clock.
 pub struct BookSubject {
@@ -88,7 +88,7 @@ impl Subject for BookSubject {
     fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
         self.book.loan_security(id)
     }
-    fn report(&mut self, report: Report) -> ReportAnswers {
+    fn report(&mut self, report: Report) -> ReportResults {
         report.answer(&self.book)
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {

@@ -12,7 +12,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
     Transfer, TransferId,
 };
-use fen_json::report::{Report, ReportAnswers};
+use fen_json::report::{Report, ReportResults};
 use fen_model::ModelLedger;
 use fen_terms::Day;
 
@@ -105,7 +105,7 @@ pub trait Subject {
         panic!("this ledger implementation does not support security (loan {id})")
     }
     /// Runs a report of the query table.
-    fn report(&mut self, report: Report) -> ReportAnswers {
+    fn report(&mut self, report: Report) -> ReportResults {
         panic!("this ledger implementation does not support reports ({report:?})")
     }
     /// Returns an account's deposit as of the business date.

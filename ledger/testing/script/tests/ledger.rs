@@ -11,7 +11,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
     Transfer, TransferId,
 };
-use fen_json::report::{Report, ReportAnswers};
+use fen_json::report::{Report, ReportResults};
 use fen_ledger::past::Past;
 use fen_ledger::{Body, Clock, Ledger, LoanView, Options};
 use fen_script::Subject;
@@ -138,7 +138,7 @@ impl Subject for OnDisk {
     fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
         self.ledger().look(move |book| book.loan_security(id)).unwrap()
     }
-    fn report(&mut self, report: Report) -> ReportAnswers {
+    fn report(&mut self, report: Report) -> ReportResults {
         self.ledger().look(move |book| report.answer(book)).unwrap()
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
@@ -202,7 +202,7 @@ impl Subject for InMemory {
     fn loan_security(&mut self, id: u128) -> Option<SecurityView> {
         self.0.look(move |book| book.loan_security(id)).unwrap()
     }
-    fn report(&mut self, report: Report) -> ReportAnswers {
+    fn report(&mut self, report: Report) -> ReportResults {
         self.0.look(move |book| report.answer(book)).unwrap()
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {

@@ -50,7 +50,7 @@ fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
     }
 }
 
-fn random_life(seed: u128) {
+fn run_random_scenario(seed: u128) {
     println!("seed {seed}");
     let mut bank = Bank::new(seed, Behaviour::NEWEST);
     for month in 0..12 {
@@ -114,7 +114,7 @@ fn split(bank: &mut Bank, side: Side) {
 #[test]
 fn retirement_changes_no_status_view_or_digest() {
     let seeds = std::env::var("FEN_RETIREMENT_SEEDS").map_or(1, |seeds| seeds.parse().unwrap());
-    (0..seeds).for_each(random_life);
+    (0..seeds).for_each(run_random_scenario);
 }
 
 /// Returns a bank with a checkpoint in which most loans are old enough to be retired.

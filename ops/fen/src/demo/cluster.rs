@@ -11,7 +11,7 @@ use fen_api::{Client, Network};
 use fen_book::loan::order::LoanOrder;
 use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
 use fen_cluster::local::{Hosts, Layout, LocalCluster, open_consoles};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::loans::business_date;
 use fen_json::product_values::read_product;
 use fen_workflows::input;
@@ -234,7 +234,7 @@ fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
             .name()])?;
     }
     let loans =
-        cluster.run_report(question::Loans(disbursements.iter().map(|event| event.loan_id).collect()))?;
+        cluster.run_report(report_query::Loans(disbursements.iter().map(|event| event.loan_id).collect()))?;
     Ok(loans.iter().flatten().fold(Portfolio::default(), |sum, loan| Portfolio {
         loans: sum.loans + 1,
         past_due: sum.past_due + usize::from(loan.days_past_due > 0),

@@ -12,7 +12,7 @@ use fen_book::agreement::command::AgreementAction;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction};
 use fen_book::{AccountFlags, AccountId, Amount};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_workflows::{input, order};
@@ -120,7 +120,7 @@ fn found(connection: &dyn Connection) -> Result<String, Failure> {
     let proceeds = balance(connection, STEEL)?;
     expect_status(&pay(connection, 82_004, CASH, BUYER, 100_000_000)?, "created")?;
     close_days(connection, due_on)?;
-    let found = connection.run_report(question::Receivables(vec![RECEIVABLE]))?.pop().flatten();
+    let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE]))?.pop().flatten();
     expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
     Ok(format!(
         "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The \

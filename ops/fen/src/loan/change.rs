@@ -12,7 +12,7 @@ use clap::{Args, ValueEnum};
 use fen_book::Amount;
 use fen_book::loan::event::{ChargeKind, DebtKind};
 use fen_book::loan::order::{self, LoanAction};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::loan_queries::PreviewRequest;
 use fen_json::loans::business_date;
 use fen_terms::Day;
@@ -237,7 +237,7 @@ pub(crate) fn settle(arguments: &Settle, json: bool) -> Result<Exit, Failure> {
 
 /// Prints a loan as a rescheduling would leave it.
 fn preview(connection: &dyn Connection, request: PreviewRequest, json: bool) -> Result<Exit, Failure> {
-    let preview = connection.run_report(question::LoanPreview(request))?.pop().flatten();
+    let preview = connection.run_report(report_query::LoanPreview(request))?.pop().flatten();
     let preview = preview.ok_or_else(|| super::not_found(request.loan_id))?;
     require_accepted(&preview.status)?;
     let loan = preview.loan.ok_or_else(|| super::not_found(request.loan_id))?;

@@ -9,7 +9,7 @@ use crate::print::{self, Column};
 use clap::Args;
 use fen_book::Outcome;
 use fen_book::loan::pricing::{Floating, Pricing, Repricing};
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_json::loan_queries::QuoteRequest;
 use fen_terms::Day;
 use fen_workflows::input;
@@ -71,7 +71,7 @@ pub(crate) fn quote(arguments: &Quote, json: bool) -> Result<Exit, Failure> {
     let connection = connection.as_ref();
     let ledger = ledger_of(connection, &fetch_loan(connection, arguments.loan)?)?;
     let request = QuoteRequest { loan_id: arguments.loan, on: arguments.on };
-    let quote = connection.run_report(question::LoanQuote(request))?.pop().flatten();
+    let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
     require_accepted(&quote.status)?;
     if json {

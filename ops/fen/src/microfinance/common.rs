@@ -10,7 +10,7 @@ use clap::Args;
 use fen_book::AccountId;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::microfinance::{MicrofinanceAction, MicrofinanceStatus};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::microfinance::{
     AccountSecurityResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
 };
@@ -55,7 +55,7 @@ pub(super) fn loan_security(
     connection: &dyn Connection,
     loan: u128,
 ) -> Result<LoanSecurityResponse, Failure> {
-    let found = connection.run_report(question::LoanSecurity(vec![loan]))?.pop().flatten();
+    let found = connection.run_report(report_query::LoanSecurity(vec![loan]))?.pop().flatten();
     found.ok_or_else(|| unknown_loan(loan))
 }
 
@@ -64,7 +64,7 @@ pub(super) fn account_security(
     id: u128,
 ) -> Result<AccountSecurityResponse, Failure> {
     account(connection, id)?;
-    let found = connection.run_report(question::AccountSecurity(AccountId::new(id)))?.pop().flatten();
+    let found = connection.run_report(report_query::AccountSecurity(AccountId::new(id)))?.pop().flatten();
     let missing = || translate!("cli-common-account-does-not-exist", account = print::id(id));
     found.ok_or_else(|| Failure::rejected(missing()))
 }

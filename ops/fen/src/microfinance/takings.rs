@@ -10,7 +10,7 @@ use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{MicrofinanceAction, TakingsTerms};
 use fen_book::{AccountId, Amount};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_terms::{Day, Percent};
 
@@ -123,7 +123,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn require_loan(connection: &dyn Connection, loan: u128) -> Result<TakingsLoanResponse, Failure> {
-    let found = connection.run_report(question::TakingsLoans(vec![loan]))?.pop().flatten();
+    let found = connection.run_report(report_query::TakingsLoans(vec![loan]))?.pop().flatten();
     found.ok_or_else(|| unknown_loan(loan))
 }
 
@@ -158,7 +158,7 @@ fn disburse(options: &Disbursement, json: bool) -> Result<Exit, Failure> {
     let loan_id = match options.id {
         Some(id) => id,
         None => new_number_in_slot(options.account, |id| {
-            Ok(connection.run_report(question::LoanSecurity(vec![id]))?.pop().flatten().is_some())
+            Ok(connection.run_report(report_query::LoanSecurity(vec![id]))?.pop().flatten().is_some())
         })?,
     };
     let action = MicrofinanceAction::Disburse { loan_id, product_id: options.product, terms };
@@ -168,7 +168,7 @@ fn disburse(options: &Disbursement, json: bool) -> Result<Exit, Failure> {
 fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let connection = target.books.open()?;
     account(connection.as_ref(), target.account)?;
-    let loans = connection.run_report(question::AccountTakingsLoans(AccountId::new(target.account)))?;
+    let loans = connection.run_report(report_query::AccountTakingsLoans(AccountId::new(target.account)))?;
     let text = if json {
         to_json_line(&loans)?
     } else if loans.is_empty() {

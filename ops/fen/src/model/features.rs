@@ -5,7 +5,7 @@ use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use fen_credit::{FeatureInput, FeatureKind, FeatureReader, Features, Points, Schema};
 use fen_json::{Json, parse};
 use fen_tabular::{
-    SeparatorDetector, Separators, Table, TableConfig, TableError, TextReader, folded, same_name,
+    SeparatorDetector, Separators, Table, TableConfig, TableError, TextReader, canonical_name, same_name,
 };
 use fen_workflows::credit::case::{LineErrors, feature_input};
 use serde::Serialize;
@@ -96,14 +96,14 @@ fn columns(
     schema: &Schema,
     extra_columns: &ExtraColumns,
 ) -> Result<Vec<(usize, usize)>, String> {
-    let find_folded = |name: &str| {
-        let folded_name = folded(name);
+    let find_canonical = |name: &str| {
+        let canonical = canonical_name(name);
         let mut candidates = (0..schema.features().len())
-            .filter(|feature_index| folded(&schema.features()[*feature_index].name) == folded_name);
+            .filter(|feature_index| canonical_name(&schema.features()[*feature_index].name) == canonical);
         candidates.next().filter(|_| candidates.next().is_none())
     };
     let find_exact = |name: &str| schema.index_of(name).or_else(|| schema.index_of(&name.replace(' ', "_")));
-    let feature_index = |name: &str| find_exact(name).or_else(|| find_folded(name));
+    let feature_index = |name: &str| find_exact(name).or_else(|| find_canonical(name));
     let mut columns = Vec::with_capacity(header.len());
     let mut unknown = Vec::new();
     for (column_index, name) in header.iter().enumerate().filter(|(_, name)| !extra_columns.contains(name)) {

@@ -2,13 +2,13 @@
 
 use crate::exit::Failure;
 use crate::print::{self, Column, count};
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
 use fen_workflows::formatting;
 
 /// Returns the reports of all models that have made a decision.
 pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
-    match books.run_report(question::Models(())) {
+    match books.run_report(report_query::Models(())) {
         // A cluster of an earlier release does not support decisions.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),

@@ -1,6 +1,6 @@
 //! Helpers for the fixtures that exist since release 0.3.0: customer records and the standby.
 
-use super::answers::differences;
+use super::responses::differences;
 use crate::nodes::fen;
 use std::path::{Path, PathBuf};
 

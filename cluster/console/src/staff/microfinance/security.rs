@@ -12,7 +12,7 @@ use crate::staff::show::{self, path_id};
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_book::AccountId;
-use fen_connection::question;
+use fen_connection::report_query;
 use fen_json::microfinance::{CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse};
 use fen_json::responses::{Id, Minor};
 use fen_terms::shown::{currency, decimal, money};
@@ -31,7 +31,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let loan = path_id(&loan_param)?;
     let found = session
-        .query(move |books| books.run_report(question::LoanSecurity(vec![loan])))
+        .query(move |books| books.run_report(report_query::LoanSecurity(vec![loan])))
         .await?
         .pop()
         .flatten();
@@ -135,7 +135,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
     let account = AccountId::new(path_id(&account_param)?);
     let found = session
-        .query(move |books| books.run_report(question::AccountSecurity(account)))
+        .query(move |books| books.run_report(report_query::AccountSecurity(account)))
         .await?
         .pop()
         .flatten();

@@ -8,7 +8,7 @@ use crate::layout::{self, TableColumn, items};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::{Account, AccountId};
-use fen_connection::{Connection, ConnectionError, question};
+use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::responses::Minor;
 use fen_terms::shown::{currency, decimal, money};
@@ -29,7 +29,7 @@ pub(in crate::staff) fn find_takings_loan(
     books: &dyn Connection,
     loan: u128,
 ) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
-    Ok(or_none(books.run_report(question::TakingsLoans(vec![loan])))?.pop())
+    Ok(or_none(books.run_report(report_query::TakingsLoans(vec![loan])))?.pop())
 }
 
 fn status(loan: &TakingsLoanResponse) -> Markup {
@@ -132,7 +132,7 @@ pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Ac
     let found = session.query(move |books| {
         let mut loans = Vec::new();
         for account in ids {
-            loans.extend(or_none(books.run_report(question::AccountTakingsLoans(account)))?);
+            loans.extend(or_none(books.run_report(report_query::AccountTakingsLoans(account)))?);
         }
         Ok(loans)
     });

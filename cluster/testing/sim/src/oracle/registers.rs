@@ -10,7 +10,7 @@ use crate::trace::Trace;
 use fen_book::{AccountId, CreateTransferStatus as Status, TransferFlags};
 use std::collections::BTreeMap;
 use todc_utils::linearizability::WGLChecker;
-use todc_utils::linearizability::history::{Action, History as Acts};
+use todc_utils::linearizability::history::{Action, History as ActionHistory};
 use todc_utils::specifications::Specification;
 
 /// Maximum number of payments and reads in an account's history for it to be searched.
@@ -94,7 +94,7 @@ pub fn check_registers(trace: &Trace, history: &History) {
         let mut actions: Vec<(u64, u8, usize, Action<RegisterOperation>)> = calls.chain(responses).collect();
         actions.sort_by_key(|(at_ms, is_response, process, _)| (*at_ms, *is_response, *process));
         let actions = actions.into_iter().map(|(_, _, process, action)| (process, action)).collect();
-        if WGLChecker::<Register>::is_linearizable(Acts::from_actions(actions)) {
+        if WGLChecker::<Register>::is_linearizable(ActionHistory::from_actions(actions)) {
             trace.cover("short history checked for linearizability");
         } else {
             // Include the request and response times, so that the trace shows the violation.

@@ -6,7 +6,7 @@ use crate::plan::PlannedFault;
 use fen_cluster::Node;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_store::disk::{Call, Disk, Effect, InjectedFault as DiskTrouble};
+use fen_store::disk::{Call, Disk, Effect, InjectedFault};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ impl SimRun {
             PlannedFault::DiskError { node, after_calls, torn } => {
                 let effect = if torn { Effect::Tear(self.seed) } else { Effect::Fail };
                 let call = Some(if torn { Call::Write } else { Call::Sync });
-                self.sim_cluster.hosts[node].disk.fail(DiskTrouble { call, after: after_calls, effect });
+                self.sim_cluster.hosts[node].disk.fail(InjectedFault { call, after: after_calls, effect });
             }
             PlannedFault::SilentCorruption { node, after_writes, mode } => {
                 self.inject_silent_corruption(node, after_writes, mode).await;

@@ -71,7 +71,7 @@ pub struct ReportRoute {
     pub schema: fn() -> Value,
 }
 
-/// A report query with a statically typed result. [`question`] has one for each report.
+/// A report query with a statically typed result. [`report_query`] has one for each report.
 pub trait TypedReport {
     /// The type of one result.
     type Output;
@@ -80,7 +80,7 @@ pub trait TypedReport {
     fn report(self) -> Report;
 
     /// Extracts the typed results. Returns `None` if they belong to a different report.
-    fn extract_results(results: ReportAnswers) -> Option<Vec<Option<Self::Output>>>;
+    fn extract_results(results: ReportResults) -> Option<Vec<Option<Self::Output>>>;
 }
 
 /// A response from `fen exec`.
@@ -102,12 +102,12 @@ macro_rules! reports {
 
         /// The results of a report, with `None` for each id that does not exist.
         #[derive(Clone, PartialEq, Eq, Debug)]
-        pub enum ReportAnswers {
+        pub enum ReportResults {
             $($(#[doc = $words])+ $name(Vec<Option<$found>>),)*
         }
 
         /// One query type for each report, with a statically typed result.
-        pub mod question {
+        pub mod report_query {
             use super::*;
 
             $($(#[doc = $words])+
@@ -121,8 +121,8 @@ macro_rules! reports {
                     Report::$name(self.0)
                 }
 
-                fn extract_results(answers: ReportAnswers) -> Option<Vec<Option<$found>>> {
-                    if let ReportAnswers::$name(found) = answers { Some(found) } else { None }
+                fn extract_results(answers: ReportResults) -> Option<Vec<Option<$found>>> {
+                    if let ReportResults::$name(found) = answers { Some(found) } else { None }
                 }
             })*
         }
@@ -194,11 +194,11 @@ macro_rules! reports {
 
             /// Computes the results from a book.
             #[allow(unused_variables, reason = "some reports have no parameters")]
-            pub fn answer(&self, book: &Book) -> ReportAnswers {
+            pub fn answer(&self, book: &Book) -> ReportResults {
                 match self {
                     $(Self::$name($asked) => {
                         let $book = book;
-                        ReportAnswers::$name($answer)
+                        ReportResults::$name($answer)
                     })*
                 }
             }
@@ -207,9 +207,9 @@ macro_rules! reports {
             ///
             /// # Errors
             /// Returns an error if a response cannot be parsed.
-            pub fn answers(&self, replies: &[String]) -> serde_json::Result<ReportAnswers> {
+            pub fn answers(&self, replies: &[String]) -> serde_json::Result<ReportResults> {
                 match self {
-                    $(Self::$name { .. } => results(replies).map(ReportAnswers::$name),)*
+                    $(Self::$name { .. } => results(replies).map(ReportResults::$name),)*
                 }
             }
 
@@ -225,7 +225,7 @@ macro_rules! reports {
             }
         }
 
-        impl ReportAnswers {
+        impl ReportResults {
             /// Serializes each result as JSON.
             pub fn documents(&self) -> Vec<Option<Document>> {
                 match self {

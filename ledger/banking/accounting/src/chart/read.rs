@@ -3,7 +3,7 @@
 use super::{AccountKind, Chart, ChartAccount};
 use fen_book::loan::control::Role;
 use fen_payments::values;
-use fen_tabular::{Table, TableConfig, TextEncoding, folded, from_toml, plain_number, same_name};
+use fen_tabular::{Table, TableConfig, TextEncoding, canonical_name, from_toml, plain_number, same_name};
 use fen_terms::Currency;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -140,7 +140,7 @@ impl Chart {
         while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
             let cells = positions.map(|position| position.map_or("", |position| row.cell(position).trim()));
             if same_name(cells[2], SETTING) {
-                settings.insert(folded(cells[0]).replace(' ', "_"), cells[1].to_owned());
+                settings.insert(canonical_name(cells[0]).replace(' ', "_"), cells[1].to_owned());
                 continue;
             }
             let line = usize::try_from(row.line()).unwrap_or(usize::MAX);
@@ -165,7 +165,7 @@ impl Chart {
         accounts: Vec<ChartAccount>,
         mut errors: Vec<String>,
     ) -> Result<Self, Vec<String>> {
-        let Some(currency) = Currency::from_code(&folded(&header.currency).to_uppercase()) else {
+        let Some(currency) = Currency::from_code(&canonical_name(&header.currency).to_uppercase()) else {
             errors.push(format!("currency: '{}' is not an ISO 4217 code such as CNY", header.currency));
             return Err(errors);
         };

@@ -22,7 +22,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, CreateAccountStatus, CreateTransferStatus,
     EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags, TransferId,
 };
-use fen_connection::question;
+use fen_connection::report_query;
 use serde_json::{Value, json};
 use std::collections::{HashMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -446,7 +446,7 @@ impl<'a> Replay<'a> {
                 // No loan has the id 0, so an invalid id is reported as a mismatch.
                 let id = |loan: &Value| loan["id"].as_str().and_then(|id| fen_json::parse_id(id).ok());
                 let ids = batch.iter().map(|(_, loan)| id(loan).unwrap_or(0)).collect();
-                let mut found = self.books.run_report(question::Loans(ids))?.into_iter();
+                let mut found = self.books.run_report(report_query::Loans(ids))?.into_iter();
                 for (line, loan) in batch.drain(..) {
                     if let Some(mismatch) = difference(&loan, &json!(found.next().flatten())) {
                         self.summary.reject(line, &format!("loan {}: {mismatch}", loan["id"]));

@@ -1,7 +1,7 @@
 //! Normalises the values that a spreadsheet reformats when it saves a file: dates, times, months, numbers and
 //! line breaks.
 
-use fen_tabular::{IntegerFormat, folded, plain_number, tidy};
+use fen_tabular::{IntegerFormat, canonical_name, plain_number, tidy};
 use jiff::civil::Date;
 use std::borrow::Cow;
 
@@ -173,7 +173,7 @@ fn month(text: &str) -> Option<i16> {
     if text.len() < 3 || !text.starts_with(char::is_alphabetic) {
         return None;
     }
-    let text = folded(text);
+    let text = canonical_name(text);
     (1..).zip(MONTHS).find(|(_, names)| names.contains(&&*text)).map(|(number, _)| number)
 }
 

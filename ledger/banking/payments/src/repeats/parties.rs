@@ -1,6 +1,6 @@
 //! Compares the names of the parties that send files.
 
-use fen_tabular::folded;
+use fen_tabular::canonical_name;
 
 /// Legal form suffixes of company names, which some files include and others omit.
 const LEGAL_FORMS: [&str; 28] = [
@@ -43,7 +43,7 @@ pub(super) fn is_same_party(one: &str, other: &str) -> bool {
 }
 
 fn party_words(name: &str) -> Vec<String> {
-    let name = folded(name).replace('.', "");
+    let name = canonical_name(name).replace('.', "");
     let name = CHINESE_LEGAL_FORMS.iter().find_map(|ending| name.strip_suffix(ending)).unwrap_or(&name);
     let words = name.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
     let mut words: Vec<String> = words.map(str::to_owned).collect();

@@ -1,7 +1,7 @@
 //! Detects the header row and the delimiter from the start of a file.
 
 use super::{HeaderRow, TableConfig, count_matching_names};
-use crate::name::folded;
+use crate::name::canonical_name;
 use csv::{ReaderBuilder, StringRecord};
 
 /// Candidate delimiters. Ties go to the earliest, because a comma may also be a decimal separator.
@@ -78,7 +78,8 @@ fn header(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
     if config.header == HeaderRow::None {
         return (0, 0);
     }
-    let expected_names: Vec<String> = config.columns.iter().map(|name| folded(name).into_owned()).collect();
+    let expected_names: Vec<String> =
+        config.columns.iter().map(|name| canonical_name(name).into_owned()).collect();
     let mut best = (0, 0);
     for (index, row) in rows.iter().enumerate() {
         let names = count_matching_names(row, &expected_names);

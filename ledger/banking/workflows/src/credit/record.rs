@@ -16,7 +16,7 @@ use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Reply};
-use fen_connection::{Connection, question};
+use fen_connection::{Connection, report_query};
 use fen_credit::{Cause, Decider, Decision, ModelScale, PolicyOutcome, Request, Scratch};
 use fen_json::decisions::DecisionResponse;
 use fen_ledger::Body;
@@ -144,7 +144,7 @@ impl DecisionRecorder<'_> {
     pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, OrderError> {
         let found = self
             .connection
-            .run_report(question::Decisions(vec![Case::derive_id(id, "decision")]))?
+            .run_report(report_query::Decisions(vec![Case::derive_id(id, "decision")]))?
             .pop()
             .flatten();
         Ok(found.map(StoredDecision::from))

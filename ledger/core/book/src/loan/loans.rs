@@ -146,7 +146,7 @@ impl Loans {
 
     /// Returns the number of loans that have no compact state and are folded from their events on each use.
     pub fn folded_count(&self) -> usize {
-        self.register.folded.len()
+        self.register.expanded.len()
     }
 
     /// Returns whether a loan with this id exists.
@@ -190,7 +190,7 @@ impl Loans {
 
     /// Returns the loan in a slot, with its events.
     pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Cow<'_, Loan> {
-        match self.register.folded.get(&slot) {
+        match self.register.expanded.get(&slot) {
             Some(loan) => Cow::Borrowed(loan),
             None => Cow::Owned(self.load_loan(slot, accounts)),
         }
@@ -358,8 +358,8 @@ impl Loans {
     pub(crate) fn schedule_funder_reallocation(&mut self, accounts: &Accounts) {
         let Some(tomorrow) = self.business_date.and_then(|today| today.plus_days(1)) else { return };
         let has_funders = |loan: &Loan| !self.product_of(loan).funders.is_empty();
-        let folded = self.register.folded.iter().filter(|(_, loan)| has_funders(loan));
-        let slots: Vec<LoanSlot> = folded.map(|(slot, _)| *slot).collect();
+        let expanded = self.register.expanded.iter().filter(|(_, loan)| has_funders(loan));
+        let slots: Vec<LoanSlot> = expanded.map(|(slot, _)| *slot).collect();
         for slot in slots {
             let before = *self.register.record(slot);
             if !before.has_moved_away() && before.wakes_on().is_none_or(|day| day > tomorrow) {
@@ -473,7 +473,7 @@ impl Loans {
         self.register.add(record, opening_of(operation).facts.into())
     }
 
-    /// Stores the new evaluation of a folded loan: its position, its product's totals and its calendar entry.
+    /// Stores the new evaluation of an expanded loan: its position, its product's totals and its calendar entry.
     /// Restores its compact state if possible.
     pub(crate) fn store_evaluation(
         &mut self,
@@ -490,21 +490,21 @@ impl Loans {
         record.set_wakes_on(evaluation.wakes_on);
         if let Some(compact) = &evaluation.compact {
             record.set_compact(compact);
-            self.register.remove_folded(slot);
+            self.register.remove_expanded(slot);
         } else {
             let delta = evaluation.subsidy_held - loan.subsidy_held;
-            record.set_folded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
+            record.set_expanded(evaluation.exposure, as_of, loan.contract.subsidy_room, self.behaviour);
             (loan.posted, loan.behaviour) = (evaluation.position, self.behaviour);
             loan.first_unpaid_on = evaluation.first_unpaid_on;
             (loan.unbilled, loan.subsidy_held) = (evaluation.unbilled.clone(), evaluation.subsidy_held);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
-            self.register.insert_folded(slot, loan);
+            self.register.insert_expanded(slot, loan);
             self.hold_subsidy(product_id, account_id, delta);
         }
         self.update_totals(slot, &before, &change, accounts);
     }
 
-    /// Stores the new compact state of a loan that was not folded, and updates the same totals.
+    /// Stores the new compact state of a loan that was not expanded, and updates the same totals.
     pub(crate) fn store_compact(
         &mut self,
         slot: LoanSlot,

@@ -128,7 +128,7 @@ impl Loans {
     pub(crate) fn first_unpaid_on(&self, slot: LoanSlot) -> Option<Day> {
         match self.register.record(slot).compact() {
             Some(compact) => compact.first_unpaid_on(self.register.agreement(slot).ordinary.as_ref()?),
-            None => self.register.folded.get(&slot)?.first_unpaid_on,
+            None => self.register.expanded.get(&slot)?.first_unpaid_on,
         }
     }
 
@@ -155,8 +155,8 @@ impl Loans {
         let as_of = as_of.max(self.today());
         let Some(mut run) = self.register.run(slot) else {
             let loan = self.loan_at(slot, accounts);
-            let folded = loan.fold(&loan.events, as_of).ok()?;
-            let state = LoanLifecycle { posting_behaviour: loan.behaviour, ..folded };
+            let lifecycle = loan.fold(&loan.events, as_of).ok()?;
+            let state = LoanLifecycle { posting_behaviour: loan.behaviour, ..lifecycle };
             let is_restructured = watch_ends(&state, self.product_of(&loan)).is_some_and(|end| as_of < end);
             return Some(state.performance(first, as_of, is_restructured));
         };

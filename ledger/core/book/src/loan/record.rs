@@ -42,7 +42,7 @@ pub struct Loan {
     pub(crate) posted: Position,
     /// The loan's unbilled interest, as included in its product's totals.
     pub(crate) unbilled: Unbilled,
-    /// The due date of the oldest unsettled row of an open folded loan, for work lists.
+    /// The due date of the oldest unsettled row of an open expanded loan, for work lists.
     pub(crate) first_unpaid_on: Option<Day>,
     /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
     pub(crate) subsidy_held: Money,

@@ -166,22 +166,22 @@ impl Loans {
 
     /// Returns a loan as of the business date.
     pub(crate) fn view_of(&self, loan: &Loan) -> LoanView {
-        let folded = self.life(loan);
+        let lifecycle = self.life(loan);
         let as_of = self.today();
-        let outstanding = folded.outstanding();
+        let outstanding = lifecycle.outstanding();
         let state = if loan.is_cancelled {
             LoanState::Cancelled
         } else if loan.events.is_empty() {
             LoanState::Approved
-        } else if folded.sold.is_some() {
+        } else if lifecycle.sold.is_some() {
             LoanState::Sold
-        } else if folded.written_off_on.is_some() {
+        } else if lifecycle.written_off_on.is_some() {
             LoanState::WrittenOff
-        } else if folded.overpaid.is_positive() {
+        } else if lifecycle.overpaid.is_positive() {
             LoanState::Overpaid
-        } else if folded.is_closed() {
+        } else if lifecycle.is_closed() {
             LoanState::Closed
-        } else if folded.charged_off.is_some() {
+        } else if lifecycle.charged_off.is_some() {
             LoanState::ChargedOff
         } else {
             LoanState::Active
@@ -195,23 +195,23 @@ impl Loans {
             as_of,
             state,
             line: loan.line,
-            drawn: folded.drawn(),
+            drawn: lifecycle.drawn(),
             outstanding,
-            overdue: folded.rows.iter().filter(|row| row.due_on < as_of).map(Row::outstanding).sum(),
-            paid: folded.rows.iter().map(|row| row.paid).sum(),
-            overpaid: folded.overpaid,
-            payoff: folded.payoff(as_of).or_zero(),
-            accrued: folded.accrued(as_of),
-            owed_today: folded.owed_today(as_of),
-            rate: folded.rate_on(as_of),
-            payments_agreed: contractual_cash_flows(loan, &folded.rows),
-            given_up: write_off(loan, &folded),
-            watched_until: watch_ends(&folded, self.product_of(loan)).filter(|end| as_of < *end),
-            standing: reported_status(&folded, self.product_of(loan), as_of),
-            owner: folded.sold.map(|sold| sold.owner),
+            overdue: lifecycle.rows.iter().filter(|row| row.due_on < as_of).map(Row::outstanding).sum(),
+            paid: lifecycle.rows.iter().map(|row| row.paid).sum(),
+            overpaid: lifecycle.overpaid,
+            payoff: lifecycle.payoff(as_of).or_zero(),
+            accrued: lifecycle.accrued(as_of),
+            owed_today: lifecycle.owed_today(as_of),
+            rate: lifecycle.rate_on(as_of),
+            payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
+            given_up: write_off(loan, &lifecycle),
+            watched_until: watch_ends(&lifecycle, self.product_of(loan)).filter(|end| as_of < *end),
+            standing: reported_status(&lifecycle, self.product_of(loan), as_of),
+            owner: lifecycle.sold.map(|sold| sold.owner),
             facts: loan.facts,
-            effects: folded.effects.iter().map(|effect| (effect.event, *effect)).collect(),
-            rows: if loan.events.is_empty() { planned_rows(loan) } else { folded.rows },
+            effects: lifecycle.effects.iter().map(|effect| (effect.event, *effect)).collect(),
+            rows: if loan.events.is_empty() { planned_rows(loan) } else { lifecycle.rows },
         }
     }
 }
@@ -222,26 +222,26 @@ fn write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
     let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
     let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
     let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
-    let mut folded = loan.fold(&before, first.0).ok()?;
+    let mut lifecycle = loan.fold(&before, first.0).ok()?;
     if current.charged_off.is_none() {
-        folded.event_behaviour = loan.event_behaviours.of(first.1).max(loan.contract.behaviour);
-        folded.apply_unearned_interest(first.0);
+        lifecycle.event_behaviour = loan.event_behaviours.of(first.1).max(loan.contract.behaviour);
+        lifecycle.apply_unearned_interest(first.0);
     }
     // Receipts after a charge-off pay instalments; receipts after a write-off do not.
     let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
     let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
     Some(GivenUp {
         on: first.0,
-        parts: folded.owed_on_settlement(first.0),
+        parts: lifecycle.owed_on_settlement(first.0),
         recovered: since + current.recovered,
     })
 }
 
 /// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.
-fn reported_status(folded: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
-    let Some(on) = folded.written_off_on else { return classify(folded, product, as_of) };
+fn reported_status(lifecycle: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
+    let Some(on) = lifecycle.written_off_on else { return classify(lifecycle, product, as_of) };
     let was_past_due = |row: &&Row| row.due_on < on && row.written_off.total().is_positive();
-    let since = folded.rows.iter().find(was_past_due).map_or(on, |row| row.due_on);
+    let since = lifecycle.rows.iter().find(was_past_due).map_or(on, |row| row.due_on);
     let days_past_due = since.days_until(on).max(0).unsigned_abs();
     Classification { days_past_due, class: Class::Loss, stage: 3, is_non_accrual: false }
 }
@@ -251,6 +251,6 @@ fn planned_rows(loan: &Loan) -> Vec<Row> {
     let Some(amount) = loan.line else { return Vec::new() };
     let kind = EventKind::Disburse { amount };
     let full_draw = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };
-    let folded = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
-    folded.expect("a credit line is opened only with valid terms").rows
+    let lifecycle = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
+    lifecycle.expect("a credit line is opened only with valid terms").rows
 }

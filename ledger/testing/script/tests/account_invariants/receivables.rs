@@ -15,7 +15,7 @@ use serde_json::json;
 use std::collections::BTreeMap;
 
 /// The account through which the bank buys.
-const DESK: u128 = 2;
+const DISCOUNT_ACCOUNT: u128 = 2;
 const DEBTOR: u128 = 3;
 const FIRMS: [u128; 3] = [4, 5, 6];
 const RECEIVABLES: [u128; 2] = [101, 102];
@@ -50,7 +50,7 @@ impl Trade {
     fn new(seed: u64, rng: &mut Rng) -> Self {
         let today = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 364)).unwrap();
         let mut bank = Bank::new(today, 156, Behaviour::NEWEST);
-        bank.open(DESK, AccountFlags::NONE);
+        bank.open(DISCOUNT_ACCOUNT, AccountFlags::NONE);
         for id in [DEBTOR].into_iter().chain(FIRMS) {
             bank.open(id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         }
@@ -96,15 +96,19 @@ impl Trade {
                 firm
             }
             3 | 4 => {
-                self.bank.send(&line(id, (from, DESK), Some(price)));
+                self.bank.send(&line(id, (from, DISCOUNT_ACCOUNT), Some(price)));
                 *self.prices.entry(from).or_default() += price;
                 self.discounts.push((amount - price, today, due_on));
-                DESK
+                DISCOUNT_ACCOUNT
             }
             _ => {
                 if variant == Variant::WithReversedSales {
-                    self.bank.send(&line(id, (from, DESK), Some(price)));
-                    self.bank.send(&line(reversal_id(TransferId::new(id)).get(), (DESK, from), Some(price)));
+                    self.bank.send(&line(id, (from, DISCOUNT_ACCOUNT), Some(price)));
+                    self.bank.send(&line(
+                        reversal_id(TransferId::new(id)).get(),
+                        (DISCOUNT_ACCOUNT, from),
+                        Some(price),
+                    ));
                 }
                 from
             }
@@ -154,7 +158,7 @@ impl Trade {
 
     fn check_paid(&self) {
         let seed = self.seed;
-        assert_eq!(self.bank.balance(DESK), 0, "R5, seed {seed}");
+        assert_eq!(self.bank.balance(DISCOUNT_ACCOUNT), 0, "R5, seed {seed}");
         for firm in FIRMS {
             let parts: i128 = RECEIVABLES.into_iter().map(|id| self.part(id, firm)).sum();
             let excess = self.bank.balance(firm) - parts - self.prices.get(&firm).unwrap_or(&0);

@@ -275,7 +275,7 @@ impl Book {
                 loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
                 loans.store_compact(slot, (&compact, wakes_on), &plan.change, (&before, &after), accounts);
             }
-            RegisterUpdate::Folded { loan, evaluation: projection, reverses } => {
+            RegisterUpdate::Expanded { loan, evaluation: projection, reverses } => {
                 let existing = loans.register.slot_of(loan.id);
                 let slot = existing.unwrap_or_else(|| loans.open(operation, accounts));
                 if let Some(event) = reverses.and_then(|event| loans.register.events.find(event)) {

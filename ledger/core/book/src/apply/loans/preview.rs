@@ -43,7 +43,7 @@ impl Book {
             sequence: u64::MAX,
         };
         let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
-        let RegisterUpdate::Folded { mut loan, .. } = plan.entry else {
+        let RegisterUpdate::Expanded { mut loan, .. } = plan.entry else {
             unreachable!("a rescheduling folds the loan")
         };
         loan.behaviour = loans.behaviour;

@@ -1,4 +1,4 @@
-//! Converts a folded loan back to the compact state, if its result is that of a standard loan.
+//! Converts an expanded loan back to the compact state, if its result is that of a standard loan.
 //!
 //! A loan with an irregular event (a backdated repayment, a reversal) is folded. If standard repayments could
 //! have produced the same result, the compact record represents the loan again. Every field of the folded
@@ -19,7 +19,7 @@ use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
 impl CompactState {
-    /// Returns the compact state of a folded loan as of a day, or `None` if it cannot be represented.
+    /// Returns the compact state of an expanded loan as of a day, or `None` if it cannot be represented.
     pub(crate) fn from_lifecycle(
         lifecycle: &LoanLifecycle<'_>,
         compact_terms: &CompactTerms,

@@ -1,12 +1,12 @@
 //! The register that stores a book's loans. Every loan and every accepted command has a record, and
 //! variable-size data is in a blob store. All of it is paged, so that a checkpoint copies only what changed.
 //!
-//! A loan in the compact state ([`compact`](super::compact)) consists only of its record. A folded loan,
+//! A loan in the compact state ([`compact`](super::compact)) consists only of its record. An expanded loan,
 //! whose state is computed by replaying its events, also has those events in memory ([`Loan`]). Either can be
 //! materialized as a [`Loan`], because its events are linked from newest to oldest. The indexes (ids,
 //! calendar, borrowers) are derived from the records and rebuilt on restart.
 //!
-//! **Invariants.** A slot is never reused. A loan is in `folded` if its record has no compact state, unless it
+//! **Invariants.** A slot is never reused. A loan is in `expanded` if its record has no compact state, unless it
 //! has been retired (see `retirement`). `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
 
 mod agreements;
@@ -55,7 +55,7 @@ pub(crate) struct Register {
     pub(crate) calendar: Calendar,
     pub(crate) borrowers: Borrowers,
     /// The loans without a compact state.
-    pub(crate) folded: BTreeMap<LoanSlot, Loan>,
+    pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
     /// Unsettled loans by borrower. See [`unsettled`].
     unsettled: BTreeSet<(u128, LoanSlot)>,
     index: SlotIndex,
@@ -71,7 +71,7 @@ impl Default for Register {
             agreements: Agreements::default(),
             calendar: Calendar::default(),
             borrowers: Borrowers::default(),
-            folded: BTreeMap::new(),
+            expanded: BTreeMap::new(),
             unsettled: BTreeSet::new(),
             index: SlotIndex::with_capacity(0),
             packed_index: PackedIndex::default(),

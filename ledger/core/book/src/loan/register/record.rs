@@ -39,7 +39,7 @@ fn join_link(low: u32, high: u8) -> Option<EventSlot> {
 #[repr(C)]
 pub(crate) struct LoanRecord {
     pub(crate) id: u128,
-    /// In the compact state, the amount disbursed. For a folded loan, the subsidy that it may claim.
+    /// In the compact state, the amount disbursed. For an expanded loan, the subsidy that it may claim.
     principal: u64,
     /// The outstanding principal that counts towards limits. In the compact state, everything that is owed.
     owed: u64,
@@ -59,10 +59,10 @@ pub(crate) struct LoanRecord {
     wakes_on: i32,
     /// The lower part of the link to the loan's last event.
     last_event: u32,
-    /// In the compact state, the number of settled instalments. For a folded loan, the behaviour version
+    /// In the compact state, the number of settled instalments. For an expanded loan, the behaviour version
     /// under which its position is posted, if that is 5 or later.
     settled: u16,
-    /// Whether the loan has a compact state. Otherwise it is folded.
+    /// Whether the loan has a compact state. Otherwise it is expanded.
     is_compact: u16,
     /// Whether the loan has moved to another shard. The record here is then frozen.
     has_moved_away: u8,
@@ -124,8 +124,8 @@ impl LoanRecord {
         self.as_of = compact.as_of.number();
     }
 
-    /// Stores the fields that the record holds for a folded loan.
-    pub(crate) fn set_folded(
+    /// Stores the fields that the record holds for an expanded loan.
+    pub(crate) fn set_expanded(
         &mut self,
         owed: Money,
         as_of: Day,
@@ -142,7 +142,7 @@ impl LoanRecord {
         self.settled = if behaviour.records_posting_behaviour() { behaviour.get() } else { 0 };
     }
 
-    /// Returns the behaviour version under which a folded loan's position is posted.
+    /// Returns the behaviour version under which an expanded loan's position is posted.
     pub(crate) fn behaviour(&self) -> Behaviour {
         if self.is_compact == 0 { Behaviour::new(self.settled) } else { Behaviour::default() }
     }
@@ -318,7 +318,7 @@ mod tests {
             let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
             loan.set_last_event(slot);
             loan.set_moved_away(true);
-            loan.set_folded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);
+            loan.set_expanded(Money::ZERO, Day::MIN, Money::ZERO, Behaviour::NEWEST);
             assert_eq!((loan.last_event(), loan.has_moved_away()), (Some(slot), true));
         }
         assert_eq!(EventRecord::after(None), EventRecord::default());

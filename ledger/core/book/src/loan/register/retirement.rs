@@ -127,7 +127,7 @@ impl Loans {
         };
         is_inactive
             && (record.has_moved_away() || self.first_unpaid_on(slot).is_none())
-            && self.register.folded.get(&slot).is_none_or(|loan| {
+            && self.register.expanded.get(&slot).is_none_or(|loan| {
                 loan.subsidy_held.is_zero()
                     && !self.register.unsettled.contains(&(customer(loan.account_id), slot))
                     && (record.has_moved_away() || has_ended(loan))
@@ -150,17 +150,17 @@ impl Loans {
         for (index, record) in self.register.records.evict(&slots) {
             let (hash, slot) = (hash_of(record.id), to_slot(index));
             self.register.index.discard(hash, slot);
-            self.register.folded.remove(&slot);
+            self.register.expanded.remove(&slot);
         }
         Some(page + 1)
     }
 
-    /// Rebuilds a loan that is not among the folded loans in memory: it has a compact state, or it was retired.
+    /// Rebuilds a loan that is not among the expanded loans in memory: it has a compact state, or it was retired.
     pub(crate) fn load_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
         if self.register.record(slot).compact().is_some() {
             return self.rebuild_loan(slot, accounts);
         }
-        let loan = self.rebuild_folded(slot, accounts);
+        let loan = self.rebuild_expanded(slot, accounts);
         loan.expect("a loan's events were folded successfully before they were accepted")
     }
 }

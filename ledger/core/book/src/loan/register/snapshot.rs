@@ -187,7 +187,7 @@ impl Register {
         self.agreements.blobs.lines.feed(hashed_from, sink);
     }
 
-    /// Restores the tables of a checkpoint and rebuilds their indexes. Folded loans are restored separately.
+    /// Restores the tables of a checkpoint and rebuilds their indexes. Expanded loans are restored separately.
     fn restore(
         tables: LoanTables,
         products: &BTreeMap<u128, ProductVersions>,
@@ -227,7 +227,7 @@ struct DerivedState {
     /// Open loans whose borrower has an earlier open loan of the same product.
     additional: Vec<LoanSlot>,
     /// The loans without a compact state.
-    folded: Vec<LoanSlot>,
+    expanded: Vec<LoanSlot>,
 }
 
 impl Register {
@@ -242,7 +242,7 @@ impl Register {
         };
         thread::scope(|scope| {
             let list_builder = scope.spawn(list);
-            let (mut open, mut folded) = (BTreeMap::new(), Vec::new());
+            let (mut open, mut expanded) = (BTreeMap::new(), Vec::new());
             for (slot, record) in records() {
                 let agreement = self.agreements.get(record.agreement);
                 if record.owed().is_positive() {
@@ -250,13 +250,13 @@ impl Register {
                     *count = count.checked_add(1)?;
                 }
                 if record.compact().is_none() {
-                    folded.push(slot);
+                    expanded.push(slot);
                 } else if agreement.ordinary.is_none() {
                     return None;
                 }
             }
             let (borrowers, additional) = list_builder.join().unwrap_or_else(|panic| resume_unwind(panic));
-            Some(DerivedState { borrowers, open, additional, folded })
+            Some(DerivedState { borrowers, open, additional, expanded })
         })
     }
 }
@@ -410,7 +410,7 @@ impl Loans {
     fn assemble(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
         loans.register = Register::restore(tables, &loans.products, accounts)?;
-        let DerivedState { borrowers, open, additional, folded } = loans.register.derive_state(accounts)?;
+        let DerivedState { borrowers, open, additional, expanded } = loans.register.derive_state(accounts)?;
         loans.register.borrowers = borrowers;
         for (product_id, count) in open {
             loans.products.get_mut(&product_id)?.borrowers = count;
@@ -419,17 +419,17 @@ impl Loans {
             let product_entry = loans.products.get_mut(&loans.register.agreement(slot).product_id)?;
             product_entry.borrowers = product_entry.borrowers.checked_sub(1)?;
         }
-        for slot in folded {
-            let loan = loans.rebuild_folded(slot, accounts)?;
+        for slot in expanded {
+            let loan = loans.rebuild_expanded(slot, accounts)?;
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             loans.hold_subsidy(product_id, account_id, loan.subsidy_held);
-            loans.register.insert_folded(slot, loan);
+            loans.register.insert_expanded(slot, loan);
         }
         Some(loans)
     }
 
-    /// Rebuilds a folded loan from its commands.
-    pub(super) fn rebuild_folded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
+    /// Rebuilds an expanded loan from its commands.
+    pub(super) fn rebuild_expanded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
         let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).as_of();
         let outlook = self.evaluate_as_posted(&loan, as_of).ok()?;

@@ -14,7 +14,7 @@ const NON_PRINCIPAL_ROLES: [Role; 4] =
 
 impl Register {
     /// Stores a loan that has no compact state. Its record must already show the outstanding principal.
-    pub(crate) fn insert_folded(&mut self, slot: LoanSlot, loan: Loan) {
+    pub(crate) fn insert_expanded(&mut self, slot: LoanSlot, loan: Loan) {
         let owes_principal = !self.records.get(to_usize(slot)).owed().is_zero();
         let borrower = (customer(loan.account_id), slot);
         if !owes_principal && NON_PRINCIPAL_ROLES.iter().any(|role| !loan.posted[*role].is_zero()) {
@@ -22,12 +22,12 @@ impl Register {
         } else {
             self.unsettled.remove(&borrower);
         }
-        self.folded.insert(slot, loan);
+        self.expanded.insert(slot, loan);
     }
 
-    /// Removes the folded form of a loan that has returned to the compact state.
-    pub(crate) fn remove_folded(&mut self, slot: LoanSlot) {
-        if let Some(loan) = self.folded.remove(&slot) {
+    /// Removes the expanded form of a loan that has returned to the compact state.
+    pub(crate) fn remove_expanded(&mut self, slot: LoanSlot) {
+        if let Some(loan) = self.expanded.remove(&slot) {
             self.unsettled.remove(&(customer(loan.account_id), slot));
         }
     }

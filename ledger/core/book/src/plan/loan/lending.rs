@@ -34,7 +34,7 @@ impl Planner<'_> {
         loan.line = Some(line);
         self.check_terms(operation, &loan, product, line)?;
         let evaluation = Loans::evaluate_with(&loan, product, &[], today, self.loans.behaviour)?;
-        Ok(LoanPlan::folded(loan, &evaluation, None, None, today))
+        Ok(LoanPlan::expanded(loan, &evaluation, None, None, today))
     }
 
     /// Checks that a line's terms would be valid if it were fully drawn on its opening date.
@@ -92,7 +92,7 @@ impl Planner<'_> {
         };
         self.check_limits(loan.product_id, &draw)?;
         let external = Some((account, -net_disbursement(&loan, amount)));
-        Ok(LoanPlan::folded(loan, &evaluation, external, None, today))
+        Ok(LoanPlan::expanded(loan, &evaluation, external, None, today))
     }
 
     pub(super) fn new_loan(

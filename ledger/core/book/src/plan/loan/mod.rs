@@ -60,7 +60,7 @@ pub(crate) enum RegisterUpdate {
         unbilled: (Unbilled, Unbilled),
     },
     /// A loan that was folded from its events.
-    Folded {
+    Expanded {
         /// The loan after the operation.
         loan: Box<Loan>,
         /// The loan's evaluation after the operation.
@@ -79,7 +79,7 @@ pub(crate) enum CompactLoanTarget {
 }
 
 impl LoanPlan {
-    fn folded(
+    fn expanded(
         loan: Loan,
         evaluation: &LoanEvaluation,
         external: Option<(AccountSlot, Money)>,
@@ -88,7 +88,7 @@ impl LoanPlan {
     ) -> Self {
         let change = evaluation.position.since(&loan.posted);
         let product_id = loan.product_id;
-        let entry = RegisterUpdate::Folded {
+        let entry = RegisterUpdate::Expanded {
             loan: Box::new(loan),
             evaluation: Box::new(evaluation.clone()),
             reverses,
@@ -123,7 +123,7 @@ impl Planner<'_> {
             RegisterUpdate::CompactState { unbilled: (before, after), .. } => {
                 accruals.change(before, after, plan.today)
             }
-            RegisterUpdate::Folded { loan, evaluation, .. } => {
+            RegisterUpdate::Expanded { loan, evaluation, .. } => {
                 accruals.change(&loan.unbilled, &evaluation.unbilled, plan.today)
             }
         };
@@ -270,7 +270,7 @@ impl Planner<'_> {
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
         let external = direction.map(|is_debit| (account, if is_debit { moved } else { -moved }));
-        Ok(LoanPlan::folded(loan, &evaluation, external, Some(event_id), today))
+        Ok(LoanPlan::expanded(loan, &evaluation, external, Some(event_id), today))
     }
 
     fn plan_event(
@@ -318,7 +318,7 @@ impl Planner<'_> {
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
-        Ok(LoanPlan::folded(loan, &evaluation, external, None, today))
+        Ok(LoanPlan::expanded(loan, &evaluation, external, None, today))
     }
 
     /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed,

@@ -29,7 +29,7 @@ impl Planner<'_> {
         // Any other change would alter the amount that an approved settlement forgave.
         let is_earlier_settlement =
             |event: &Event| matches!(event.kind, EventKind::Settle { .. }) && event.id != operation.id;
-        if let RegisterUpdate::Folded { loan, .. } = &plan.entry
+        if let RegisterUpdate::Expanded { loan, .. } = &plan.entry
             && loan.events.iter().any(is_earlier_settlement)
         {
             return Err(if is_reversal { Status::LaterEventsRestOnIt } else { Status::LoanClosed });
@@ -37,7 +37,7 @@ impl Planner<'_> {
         if is_balanced && !self.loans.behaviour.checks_events_in_date_order() {
             return Ok(());
         }
-        if let RegisterUpdate::Folded { loan, .. } = &plan.entry
+        if let RegisterUpdate::Expanded { loan, .. } = &plan.entry
             && let Err(status) = check_consistency(&loan.events)
             && self.was_consistent(operation, loan)
         {

@@ -35,7 +35,7 @@ const FETCH_SLOTS: usize = 256;
 
 /// The work that is left for one replica.
 #[derive(Default)]
-struct Upkeep {
+struct KeySync {
     /// The records as of the last round.
     seen: CustomerRecords,
     /// The slots whose keys have not been compared with their records yet.
@@ -50,7 +50,7 @@ struct Upkeep {
     archive_checked: Option<(Instant, (u64, u32))>,
 }
 
-impl Upkeep {
+impl KeySync {
     async fn run_round(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
         // A replica that has stopped is reported elsewhere.
         let Ok(records) = context.replica_view(group).await.map(|view| view.records) else { return Ok(()) };
@@ -176,7 +176,10 @@ pub(super) async fn run(context: &Arc<NodeContext>) {
     }
 }
 
-async fn run_round(context: &NodeContext, replicas: &mut HashMap<GroupId, Upkeep>) -> Result<(), ServeError> {
+async fn run_round(
+    context: &NodeContext,
+    replicas: &mut HashMap<GroupId, KeySync>,
+) -> Result<(), ServeError> {
     let directory = context.router.directory();
     if !logs_records(&directory) {
         return Ok(());
@@ -193,16 +196,15 @@ async fn run_round(context: &NodeContext, replicas: &mut HashMap<GroupId, Upkeep
     replicas.retain(|group, _| groups.contains(group));
     context.customers.drop_leader_state_except(&groups);
     for group in groups {
-        let upkeep = replicas.entry(group).or_default();
+        let sync = replicas.entry(group).or_default();
         // A shard that a split is creating has no slots in the directory yet.
         let is_new = directory.slot_count(group) == 0;
-        upkeep
-            .unchecked
+        sync.unchecked
             .extend(changed.iter().filter(|slot| is_new || directory.shard_of(**slot) == Some(group)));
     }
     let mut rounds = Vec::new();
-    for (group, upkeep) in replicas {
-        rounds.push(timeout(SHARD_TIMEOUT, upkeep.run_round(context, *group)));
+    for (group, sync) in replicas {
+        rounds.push(timeout(SHARD_TIMEOUT, sync.run_round(context, *group)));
     }
     join_all(rounds).await.into_iter().flatten().collect()
 }

@@ -14,8 +14,8 @@ from itertools import pairwise
 from typing import Any
 
 from books import Books, same
+from deposit_model import DAY
 from portfolio import CASH, CODES, YUAN, random_terms
-from reckoning import DAY
 
 ACCOUNT, LOAN = 7 << 64, 5
 
@@ -30,24 +30,25 @@ class Told:
     fields: dict[str, Any]
 
 
-class ToldLate:
+class LatePayments:
     """The scenario of one loan, run on time and backdated."""
 
     def __init__(self, fen: str, seed: int) -> None:
-        dice = self.dice = random.Random(seed)
+        rng = self.rng = random.Random(seed)
         self.fen = fen
-        self.terms = random_terms(dice)
+        self.terms = random_terms(rng)
         # Automatic debit is off, so that only the reported events happen.
         self.terms = {key: value for key, value in self.terms.items() if key not in ("auto_debit", "limits")}
-        self.first = date(2026, dice.randrange(1, 13), dice.randrange(1, 29))
-        self.days = dice.randrange(60, 300)
+        self.first = date(2026, rng.randrange(1, 13), rng.randrange(1, 29))
+        self.days = rng.randrange(60, 300)
         low = int(self.terms.get("amount_min", 10_000))
-        self.amount = dice.randrange(low, min(int(self.terms.get("amount_max", 30_000_000)), low * 40))
+        self.amount = rng.randrange(low, min(int(self.terms.get("amount_max", 30_000_000)), low * 40))
         self.stated = self.state_terms()
-        self.acts = sorted((self.act(number) for number in range(dice.randrange(1, 9))), key=lambda act: act.counts_on)
+        actions = [self.next_action(number) for number in range(rng.randrange(1, 9))]
+        self.actions = sorted(actions, key=lambda action: action.counts_on)
         # Events with the same effective date apply in the order in which they were reported.
-        for before, act in pairwise(self.acts):
-            act.after = max(act.after, before.after) if act.counts_on == before.counts_on else act.after
+        for before, action in pairwise(self.actions):
+            action.after = max(action.after, before.after) if action.counts_on == before.counts_on else action.after
         if self.terms.get("prepayment") == "full_settlement_only":
             self.settle_all_that_is_known()
 
@@ -56,36 +57,36 @@ class ToldLate:
         payment has been reported.
         """
         latest = self.first
-        for act in self.acts:
-            told = act.counts_on + act.after * DAY
-            if act.op == "prepay":
+        for action in self.actions:
+            told = action.counts_on + action.after * DAY
+            if action.op == "prepay":
                 told = max(told, latest)
-                act.after = (told - act.counts_on).days
+                action.after = (told - action.counts_on).days
             latest = max(latest, told)
 
     def state_terms(self) -> dict[str, Any]:
         """Returns the terms that the product leaves to each loan."""
         terms, stated = self.terms, dict[str, Any]()
         if "annual_rate" not in terms:
-            rate = Fraction(self.dice.randrange(400, 600), 20_000 if terms["rate_per"] == "day" else 100)
+            rate = Fraction(self.rng.randrange(400, 600), 20_000 if terms["rate_per"] == "day" else 100)
             stated["daily_rate" if terms["rate_per"] == "day" else "annual_rate"] = f"{float(rate):.6f}"
         if "periods" not in terms:
             most = min(14, int(terms.get("periods_max", 14)))
-            many = self.dice.randrange(int(terms.get("periods_min", 3)), most)
+            many = self.rng.randrange(int(terms.get("periods_min", 3)), most)
             stated["periods"] = 1 if terms["amortisation"] == "bullet" else many
         return stated
 
-    def act(self, number: int) -> Told:
+    def next_action(self, number: int) -> Told:
         """Returns a random event, usually a repayment."""
-        dice, day = self.dice, self.first + self.dice.randrange(1, self.days) * DAY
+        rng, day = self.rng, self.first + self.rng.randrange(1, self.days) * DAY
         fields: dict[str, Any] = {"id": 2000 + number, "loan_id": LOAN, "effective_on": str(day)}
-        op = dice.choice(["repay", "repay", "repay", "repay", "charge", "prepay"])
+        op = rng.choice(["repay", "repay", "repay", "repay", "charge", "prepay"])
         if op == "charge":
-            fields |= {"kind": dice.choice(["fee", "penalty"]), "due_on": str(day)}
-        fields["amount"] = str(dice.randrange(1, 5000 if op == "charge" else max(2, self.amount // 3)))
-        return Told(day, dice.choice([0, 0, 1, 5, 20, 60]), op, fields)
+            fields |= {"kind": rng.choice(["fee", "penalty"]), "due_on": str(day)}
+        fields["amount"] = str(rng.randrange(1, 5000 if op == "charge" else max(2, self.amount // 3)))
+        return Told(day, rng.choice([0, 0, 1, 5, 20, 60]), op, fields)
 
-    def lead(self, acts: list[Told], is_late: bool) -> tuple[list[Told], dict[str, Any], dict[int, int]]:
+    def lead(self, actions: list[Told], is_late: bool) -> tuple[list[Told], dict[str, Any], dict[int, int]]:
         """Runs a ledger until all events are reported. Returns the accepted events, the loan and the bank's balances."""
         books, taken = Books(self.fen), []
         try:
@@ -95,11 +96,11 @@ class ToldLate:
             about = {"product_id": self.terms["id"], "account_id": ACCOUNT, "effective_on": str(self.first)}
             books.must("disburse", id=1000, loan_id=LOAN, amount=str(self.amount), **about, **self.stated)
             for day in (self.first + number * DAY for number in range(self.days + 61)):
-                for act in acts:
-                    if act.counts_on + (act.after if is_late else 0) * DAY != day:
+                for action in actions:
+                    if action.counts_on + (action.after if is_late else 0) * DAY != day:
                         continue
-                    if books.does(act.op, **act.fields) == "created":
-                        taken.append(act)
+                    if books.does(action.op, **action.fields) == "created":
+                        taken.append(action)
                 books.must("day_end", through=str(day))
             (loan,) = books.ask("lookup_loans", ids=[str(LOAN)])
             return taken, loan, books.sums(YUAN)
@@ -108,10 +109,10 @@ class ToldLate:
 
     def run(self) -> None:
         """Checks that events accepted on time are also accepted late, with the same result."""
-        taken, loan, sums = self.lead(self.acts, is_late=False)
+        taken, loan, sums = self.lead(self.actions, is_late=False)
         also, late_loan, late_sums = self.lead(taken, is_late=True)
         about = f"a loan of {self.amount} on {self.first}, {self.stated}, {taken}, {self.terms}"
-        same(f"taken late, {about}", {"acts": len(also)}, {"acts": len(taken)})
+        same(f"taken late, {about}", {"actions": len(also)}, {"actions": len(taken)})
         same(f"told late, {about}", late_loan, loan)
         names = {name: sums.get(code, 0) for name, code in CODES.items()}
         same(f"told late, {about}", {name: late_sums.get(code, 0) for name, code in CODES.items()}, names)
