@@ -36,7 +36,7 @@ pub(crate) fn install() {
         describe();
         // Aggregate samples into their histograms even if metrics are never scraped.
         let upkeep = handle.clone();
-        let upkeep_thread = std::thread::Builder::new().name("fen-metrics".to_owned());
+        let upkeep_thread = std::thread::Builder::new().name("fen-figures".to_owned());
         let upkeep_thread = upkeep_thread.spawn(move || {
             loop {
                 std::thread::sleep(UPKEEP_INTERVAL);

@@ -3,8 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-#[path = "kept/answers.rs"]
-mod responses;
 #[path = "kept/commands.rs"]
 mod commands;
 #[path = "kept/customers.rs"]
@@ -13,12 +11,14 @@ mod customers;
 mod loan_notes;
 #[path = "kept/recorded.rs"]
 mod recorded;
+#[path = "kept/responses.rs"]
+mod responses;
 #[path = "kept/standby.rs"]
 mod standby;
 use crate::nodes;
 
-use responses::differences;
 use nodes::{Nodes, fen};
+use responses::differences;
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
