@@ -124,13 +124,14 @@ fn incomplete_and_cross_origin_requests_are_rejected() {
     };
     let half = vec![b' '; 9 << 20];
     let send_two = || [send("", 10 << 20, &half), send("", 10 << 20, &half)].map(read_status);
-    // On a busy machine, the first request can time out before the second has arrived.
-    let mut statuses = std::iter::repeat_with(send_two)
+    assert_eq!(read_status(send("", 100, b"{")), "408", "an incomplete request times out");
+    // Together the two exceed the size limit, unless the first times out before the second has arrived. If
+    // they cross the limit at the same time, both are rejected.
+    let statuses = std::iter::repeat_with(send_two)
         .take(30)
         .find(|statuses| *statuses != ["408", "408"])
         .expect("the two requests overlap");
-    statuses.sort();
-    assert_eq!(statuses, ["408", "429"], "one request times out, and together they exceed the size limit");
+    assert!(statuses.iter().all(|status| status == "408" || status == "429"), "{statuses:?}");
 
     let origin = "Origin: http://elsewhere.example\r\nContent-Type: application/json\r\n";
     assert_eq!(read_status(send(origin, 2, b"{}")), "403");
