@@ -1,17 +1,16 @@
-//! The directory of an index: its sled database, and recovery when that fails.
+//! The directory of an index: a file for each run, the run lists in sled, and recovery when either fails.
 //!
 //! sled 0.34 may panic on bytes that it did not write, and it flushes only on request. Every call into it is
-//! wrapped to catch panics, and any failure marks the index as broken. A run's pages are flushed before the
+//! wrapped to catch panics, and any failure marks the index as broken. A run's file is durable before the
 //! run list refers to the run, and the list is flushed before the replaced runs are removed. Each index is a
 //! directory `index-N`. A broken one is not deleted until its successor is opened, because sled may still
 //! hold its files.
 
 use crate::run::{
-    HashedEntry, IndexRun, LIST_KEY, bits_for, hash, hashed, list_value, page_key, pages, read_list,
-    read_page, runs_to_merge, sort_entries,
+    HashedEntry, IndexRun, LIST_KEY, bits_for, hash, hashed, list_value, read_list, runs_to_merge,
+    sort_entries,
 };
-use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
-use fen_store::background::{WRITE_CHUNK_BYTES, write_with_pauses};
+use crate::{BrokenIndex, FeedError, IndexKind, IndexSource, run_file};
 use sha2::{Digest, Sha256};
 use std::fmt::Display;
 use std::fs;
@@ -22,13 +21,15 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The size of sled's cache.
-const CACHE_BYTES: u64 = 32 << 20;
+const CACHE_BYTES: u64 = 1 << 20;
 const PREFIX: &str = "index-";
 
 /// The tree and runs of one index kind.
 #[derive(Clone)]
 struct KindIndex {
     tree: sled::Tree,
+    /// The directory of the runs' files.
+    files: Arc<Path>,
     runs: Arc<Vec<IndexRun>>,
     /// Whether the runs have been verified against the source since the directory was opened.
     is_verified: bool,
@@ -48,7 +49,7 @@ enum IndexState {
     Broken(BrokenIndex),
 }
 
-/// A secondary index stored in sled. See the module documentation.
+/// A secondary index. See the module documentation.
 pub struct Lookup {
     directory: PathBuf,
     state: Mutex<IndexState>,
@@ -58,6 +59,10 @@ pub struct Lookup {
 
 fn broken(reason: &dyn Display) -> BrokenIndex {
     BrokenIndex(Arc::from(reason.to_string()))
+}
+
+fn file_error(path: &Path, error: &io::Error) -> BrokenIndex {
+    broken(&format!("{}: {error}", path.display()))
 }
 
 /// Calls into sled, treating a panic like an error.
@@ -83,7 +88,8 @@ impl OpenIndex {
             let db = config.flush_every_ms(None).open()?;
             let tree = |kind: IndexKind| -> sled::Result<KindIndex> {
                 let tree = db.open_tree(kind.tree())?;
-                Ok(KindIndex { tree, runs: Arc::default(), is_verified: false })
+                let files = Arc::from(directory.join(kind.tree()));
+                Ok(KindIndex { tree, files, runs: Arc::default(), is_verified: false })
             };
             let kinds = [tree(IndexKind::Reference)?, tree(IndexKind::Customer)?];
             Ok(Self { db, kinds })
@@ -97,6 +103,7 @@ impl OpenIndex {
                 let runs = read_list(&list).ok_or_else(|| broken(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
+            indexed.prepare_directory().map_err(|error| file_error(&indexed.files, &error))?;
         }
         Ok(self)
     }
@@ -108,52 +115,35 @@ impl KindIndex {
         if self.is_verified { &self.runs } else { &[] }
     }
 
-    /// Calls the callback for each entry of a bucket.
-    fn bucket(
-        &self,
-        run: &IndexRun,
-        bucket: u32,
-        visit: &mut dyn FnMut(HashedEntry),
-    ) -> Result<(), BrokenIndex> {
-        let (mut page, mut count) = (0, 1);
-        while page < count {
-            let key = page_key(run, bucket, page);
-            let value =
-                catch_sled(|| self.tree.get(key))?.ok_or_else(|| broken(&"an index page is missing"))?;
-            let read = read_page(&key, &value);
-            let (pages, entries) = read.ok_or_else(|| broken(&"an index page is corrupt"))?;
-            entries.for_each(&mut *visit);
-            (page, count) = (page + 1, pages);
+    fn path(&self, run: &IndexRun) -> PathBuf {
+        self.files.join(format!("{}-{}.run", run.first, run.last))
+    }
+
+    /// Creates the directory of the runs, or removes the unlisted files that a crash left in it.
+    fn prepare_directory(&self) -> io::Result<()> {
+        fs::create_dir_all(&self.files)?;
+        let listed: Vec<PathBuf> = self.runs.iter().map(|run| self.path(run)).collect();
+        for entry in fs::read_dir(&self.files)? {
+            let path = entry?.path();
+            if !listed.contains(&path) {
+                fs::remove_file(path)?;
+            }
         }
         Ok(())
     }
 
-    /// Writes the pages of a run, flushing in chunks so that sled does not write all of them to disk at once.
-    /// `entries` must be sorted.
+    /// Writes the file of a run. `entries` must be sorted.
     fn write(&self, run: &IndexRun, entries: &[HashedEntry]) -> Result<(), BrokenIndex> {
-        let (mut rest, mut unflushed) = (entries, 0);
-        for bucket in 0..run.buckets() {
-            let end = rest.partition_point(|(hash, _)| run.bucket_of(*hash) <= Some(bucket));
-            let (bucket_entries, later) = rest.split_at(end);
-            for (key, value) in pages(run, bucket, bucket_entries) {
-                unflushed += value.len();
-                catch_sled(|| self.tree.insert(key, value))?;
-            }
-            if unflushed >= WRITE_CHUNK_BYTES {
-                unflushed = 0;
-                write_with_pauses(|| catch_sled(|| self.tree.flush()))?;
-            }
-            rest = later;
-        }
-        Ok(())
+        let path = self.path(run);
+        run_file::write(&path, run, entries).map_err(|error| file_error(&path, &error))
     }
 
     fn remove(&self, run: &IndexRun) -> Result<(), BrokenIndex> {
-        let first = page_key(run, 0, 0);
-        let last = page_key(run, u32::MAX, u32::MAX);
-        let keys: Vec<sled::IVec> =
-            catch_sled(|| self.tree.range(first..=last).keys().collect::<sled::Result<_>>())?;
-        keys.iter().try_for_each(|key| catch_sled(|| self.tree.remove(key)).map(drop))
+        if run.buckets() == 0 {
+            return Ok(());
+        }
+        let path = self.path(run);
+        fs::remove_file(&path).map_err(|error| file_error(&path, &error))
     }
 }
 
@@ -329,10 +319,9 @@ impl Lookup {
         let mut entries: Vec<HashedEntry> = Vec::new();
         for run in &old {
             let run_offset = u32::try_from(run.position(0) - base).unwrap_or(u32::MAX);
-            for bucket in 0..run.buckets() {
-                indexed
-                    .bucket(run, bucket, &mut |(hash, offset)| entries.push((hash, run_offset + offset)))?;
-            }
+            let path = indexed.path(run);
+            run_file::read_all(&path, run, |(hash, offset)| entries.push((hash, run_offset + offset)))
+                .map_err(|error| file_error(&path, &error))?;
         }
         sort_entries(&mut entries);
         let run =
@@ -353,7 +342,6 @@ impl Lookup {
         runs: Vec<IndexRun>,
         obsolete: &[IndexRun],
     ) -> Result<(), BrokenIndex> {
-        catch_sled(|| db.flush())?;
         catch_sled(|| indexed.tree.insert(LIST_KEY, list_value(&runs)))?;
         catch_sled(|| db.flush())?;
         indexed.runs = Arc::new(runs);
@@ -374,7 +362,7 @@ impl Lookup {
             Ok(None) => false,
             Err(_) => true,
         };
-        let io_error = |error: io::Error| broken(&format!("{}: {error}", self.directory.display()));
+        let io_error = |error: io::Error| file_error(&self.directory, &error);
         fs::create_dir_all(&self.directory).map_err(io_error)?;
         let existing = numbers(&self.directory).map_err(io_error)?;
         let newest = existing.last().copied().unwrap_or(0);
@@ -429,11 +417,13 @@ impl KeyPositions<'_> {
     fn positions(&self, run: &IndexRun) -> Result<Vec<u64>, BrokenIndex> {
         let mut positions = Vec::new();
         if let (Some(indexed), Some(bucket)) = (&self.indexed, run.bucket_of(self.hash)) {
-            indexed.bucket(run, bucket, &mut |(hash, offset)| {
+            let path = indexed.path(run);
+            run_file::read_bucket(&path, run, bucket, |(hash, offset)| {
                 if hash == self.hash {
                     positions.push(run.position(offset));
                 }
-            })?;
+            })
+            .map_err(|error| file_error(&path, &error))?;
         }
         if self.is_reversed {
             positions.reverse();

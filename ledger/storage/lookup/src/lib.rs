@@ -2,19 +2,19 @@
 //!
 //! The indexed data comes in complete, immutable units of [`UNIT_POSITIONS`] positions: sealed journal
 //! segments, or full ranges of the account list. A unit's keys become a *run*, sorted by hash and divided
-//! into buckets. Eight adjacent runs are merged into one, up to [`RUN_UNITS_MAX`] units. The buckets are
-//! stored in sled (`index_dir.rs`).
+//! into buckets. Eight adjacent runs are merged into one, up to [`RUN_UNITS_MAX`] units. Each run is a
+//! file (`run_file.rs`), and sled holds the list of runs (`index_dir.rs`).
 //!
 //! **Invariants.** An index is a hint and never the only copy of any data: a search checks each position
 //! against the key. It never silently omits a result. The run list records which units are covered, each
-//! bucket has a checksum over its key and content, and a bucket that is missing, corrupt or unreadable yields
+//! bucket has a checksum over its identity and content, and a bucket that is missing, corrupt or unreadable yields
 //! a [`BrokenIndex`], never an empty result. Each run records what it was built from, and the index is
 //! rebuilt if the ledger's units differ.
 //!
 //! A broken index is rebuilt in a new directory, and searches scan all of history in the meantime. No call
 //! guarantees durability on return: after a crash, indexing resumes at the end of the run list.
 //!
-//! Limits: about 10 bytes on disk per position with a key, plus sled's overhead. An update holds the entries
+//! Limits: about 7 bytes on disk per position with a key. An update holds the entries
 //! of one merged run in memory twice, at most 128 MiB. Out of scope: threads, and the meaning of positions.
 //!
 //! Tested in `tests.rs`: against a plain map, with every page of the files corrupted, and with a crash at any
@@ -28,6 +28,8 @@ pub mod cold;
 mod index_dir;
 #[cfg(feature = "sled")]
 mod run;
+#[cfg(feature = "sled")]
+mod run_file;
 #[cfg(all(test, feature = "sled"))]
 mod tests;
 

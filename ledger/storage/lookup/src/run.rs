@@ -1,21 +1,11 @@
 //! Runs (the entries of adjacent units, sorted by hash and divided into buckets) and the run list.
-//!
-//! A bucket's pages are sled values of at most [`PAGE_ENTRIES`] entries each, far below the size at which
-//! sled uses a separate file. Each page starts with a crc32c over its key and content, followed by the number
-//! of pages in its bucket.
 
 use crate::{IndexEntry, RUN_UNITS_MAX, UNIT_POSITIONS, cold};
 use bincode::{Decode, Encode};
 use std::ops::Range;
 
-/// Number of entries per page, chosen so that a sled leaf of sixteen pages stays below 64 KiB.
-const PAGE_ENTRIES: usize = 512;
 /// The approximate number of entries per bucket, if the keys are distinct.
 const BUCKET_ENTRIES: usize = 128;
-/// Four bytes of hash and three of position.
-const ENTRY_BYTES: usize = 7;
-/// The checksum and the page count.
-const HEADER_BYTES: usize = 8;
 
 /// A stored entry: the key's hash and the position relative to the start of its run.
 pub(crate) type HashedEntry = (u32, u32);
@@ -107,69 +97,14 @@ pub(crate) fn sort_entries(entries: &mut Vec<HashedEntry>) {
     *entries = sorted;
 }
 
-/// Returns the key of a page of a run's bucket. Pages sort by run, bucket and page number.
-pub(crate) fn page_key(run: &IndexRun, bucket: u32, page: u32) -> [u8; 17] {
-    let mut key = [1; 17];
-    for (slot, part) in key[1..].chunks_exact_mut(4).zip([run.first, run.last, bucket, page]) {
-        slot.copy_from_slice(&part.to_be_bytes());
-    }
-    key
-}
-
 fn checksum(key: &[u8], body: &[u8]) -> [u8; 4] {
     crc32c::crc32c_append(crc32c::crc32c(key), body).to_le_bytes()
 }
 
-/// Encodes a page.
-fn page_value(key: &[u8], pages: u32, entries: &[HashedEntry]) -> Vec<u8> {
-    let mut value = vec![0; 4];
-    value.extend_from_slice(&pages.to_le_bytes());
-    for (hash, offset) in entries {
-        value.extend_from_slice(&hash.to_le_bytes());
-        value.extend_from_slice(&offset.to_le_bytes()[..3]);
-    }
-    let crc = checksum(key, &value[4..]);
-    value[..4].copy_from_slice(&crc);
-    value
-}
-
-/// Returns the pages of a bucket with their keys; there is at least one. `entries` must be sorted.
-pub(crate) fn pages<'a>(
-    run: &'a IndexRun,
-    bucket: u32,
-    entries: &'a [HashedEntry],
-) -> impl Iterator<Item = ([u8; 17], Vec<u8>)> + 'a {
-    let count = u32::try_from(entries.len().div_ceil(PAGE_ENTRIES).max(1)).unwrap_or(u32::MAX);
-    (0..count).zip((0usize..).step_by(PAGE_ENTRIES)).map(move |(page, start)| {
-        let key = page_key(run, bucket, page);
-        let part = &entries[start..entries.len().min(start + PAGE_ENTRIES)];
-        let value = page_value(&key, count, part);
-        (key, value)
-    })
-}
-
-/// Decodes a page into its bucket's page count and its entries. Returns `None` if it is corrupt.
-pub(crate) fn read_page<'a>(
-    key: &[u8],
-    value: &'a [u8],
-) -> Option<(u32, impl Iterator<Item = HashedEntry> + use<'a>)> {
-    let (stored_checksum, body) = value.split_first_chunk::<4>()?;
-    if *stored_checksum != checksum(key, body) || value.len() < HEADER_BYTES {
-        return None;
-    }
-    let (count, entries) = body.split_first_chunk::<4>()?;
-    let entries = entries.chunks_exact(ENTRY_BYTES).map(|entry| {
-        let byte = |index: usize| entry.get(index).copied().unwrap_or(0);
-        let hash = u32::from_le_bytes([byte(0), byte(1), byte(2), byte(3)]);
-        (hash, u32::from_le_bytes([byte(4), byte(5), byte(6), 0]))
-    });
-    Some((u32::from_le_bytes(*count), entries))
-}
-
 /// The key of the run list.
 pub(crate) const LIST_KEY: [u8; 1] = [0];
-/// Incremented with every change to [`IndexRun`]. Version 1 was written field by field by release 0.1.0.
-const LIST_VERSION: u8 = 2;
+/// Incremented with every change to [`IndexRun`] or to a run's file. Up to version 2, the entries were in sled too.
+const LIST_VERSION: u8 = 3;
 
 /// Encodes the run list.
 pub(crate) fn list_value(runs: &[IndexRun]) -> Vec<u8> {

@@ -1,8 +1,8 @@
 //! The hashes of a Merkle tree, as computed by [`tree`](crate::tree).
 
+use crate::sha256::sha256;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use sha2::{Digest as _, Sha256};
 
 /// The hash of a leaf, a node or a tree.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -21,17 +21,17 @@ impl TreeHash {
 
     /// Returns the hash of the empty tree.
     pub fn empty() -> Self {
-        Self(Sha256::digest(b"").into())
+        Self(sha256(&[]))
     }
 
     /// Returns the hash of a leaf.
     pub fn leaf(data: &[u8]) -> Self {
-        Self(Sha256::new().chain_update([0]).chain_update(data).finalize().into())
+        Self(sha256(&[&[0], data]))
     }
 
     /// Returns the hash of an interior node from its two children.
     pub fn node(left: &Self, right: &Self) -> Self {
-        Self(Sha256::new().chain_update([1]).chain_update(left.0).chain_update(right.0).finalize().into())
+        Self(sha256(&[&[1], &left.0, &right.0]))
     }
 }
 

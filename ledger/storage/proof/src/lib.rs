@@ -29,6 +29,7 @@ mod hash;
 #[cfg(feature = "ring")]
 pub mod note;
 mod released;
+mod sha256;
 #[cfg_attr(
     not(feature = "ring"),
     allow(dead_code, reason = "only the signed file formats use all of this module")
@@ -48,6 +49,7 @@ pub use note::{PublicKey, SigningKey};
 #[cfg(feature = "ring")]
 #[allow(deprecated, reason = "programs written for release 0.2.0 use these names")]
 pub use released::{LedgerTotals, Sum};
+pub use sha256::sha256;
 pub use tree::TreeHash;
 
 // Deprecated names from earlier releases.

@@ -82,7 +82,7 @@ pub struct SegmentHash([u8; 32]);
 impl SegmentHash {
     /// Hashes these bytes.
     pub fn of(bytes: &[u8]) -> Self {
-        Self(Sha256::digest(bytes).into())
+        Self(fen_proof::sha256(&[bytes]))
     }
 
     /// Wraps a previously stored hash.

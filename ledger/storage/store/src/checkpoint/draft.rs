@@ -10,7 +10,6 @@ use super::{
 };
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::Blocks;
-use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
 /// The number of slots by which the file grows at a time (4 MiB).
@@ -100,7 +99,7 @@ impl<'s> Draft<'s> {
         let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
         let stored = if saves_a_slot { &self.compressed[..compressed] } else { page };
         let mut hash = [0; 16];
-        hash.copy_from_slice(&Sha256::digest(page)[..16]);
+        hash.copy_from_slice(&fen_proof::sha256(&[page])[..16]);
         PageLocation { slot: 0, bytes: stored.len(), checksum: crc32c::crc32c(stored), hash }
     }
 
