@@ -13,6 +13,14 @@ impl Client {
         serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))
     }
 
+    /// Returns the placement of accounts: `[{"account_id": "7", "slot": 12, "shard": 1, "nodes": [1, 2, 3]}]`. The last
+    /// three fields are null for an account of the bank that all shards share.
+    pub async fn locate(&self, accounts: &[u128]) -> Result<Value, ClientError> {
+        let accounts: Vec<String> = accounts.iter().map(u128::to_string).collect();
+        let reply = self.access(&json!({"locate": {"accounts": accounts}}).to_string()).await?;
+        serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))
+    }
+
     /// Samples the node's CPU usage and returns folded stacks. The client's timeouts must exceed `seconds`.
     pub async fn cpu_profile(&self, seconds: u64) -> Result<String, ClientError> {
         let reply = self.access(&json!({"cpu_profile": {"seconds": seconds}}).to_string()).await?;

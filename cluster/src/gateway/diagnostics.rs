@@ -1,10 +1,14 @@
-//! Serves a node's diagnostics and CPU profiles. The requests arrive as JSON through `Cluster/Access`.
+//! Serves a node's diagnostics, CPU profiles and the placement of accounts. The requests arrive as JSON through
+//! `Cluster/Access`.
 
 use super::{Gateway, metrics_page};
 use crate::config::Config;
 use crate::diagnostics;
+use crate::directory::Directory;
 use crate::error::ServeError;
 use fen_access::Operation;
+use fen_book::AccountId;
+use fen_book::home::{Home, home};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -14,11 +18,12 @@ const PROFILE_SECONDS_MAX: u64 = 60;
 /// The suffix of metrics that are amounts of money. With one transfer in flight, they reveal its amount.
 const AMOUNT_METRIC_SUFFIX: &str = "_minor_units";
 
-#[derive(Clone, Copy, Deserialize)]
+#[derive(Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(super) enum DiagnosticsRequest {
     Diagnostics {},
     CpuProfile { seconds: u64 },
+    Locate { accounts: Vec<String> },
 }
 
 impl Gateway {
@@ -33,9 +38,33 @@ impl Gateway {
                 json!({"log": diagnostics::log(), "config": config, "metrics": metrics})
             }
             DiagnosticsRequest::CpuProfile { seconds } => Value::String(cpu_profile(seconds).await?),
+            DiagnosticsRequest::Locate { accounts } => {
+                let directory = self.context.router.directory();
+                let locations = accounts.iter().map(|account| locate(&directory, account));
+                Value::Array(locations.collect::<Result<_, _>>()?)
+            }
         };
         Ok(reply.to_string())
     }
+}
+
+/// Returns an account's placement in this node's copy of the cluster directory.
+fn locate(directory: &Directory, account: &str) -> Result<Value, ServeError> {
+    let invalid = || ServeError::Rejected("accounts: an id must be a positive 128-bit integer".to_owned());
+    let id: u128 = account.parse().map_err(|_| invalid())?;
+    let slot = match home(AccountId::new(id)) {
+        Home::Slot(slot) => slot,
+        Home::Everywhere => {
+            return Ok(json!({"account_id": id.to_string(), "slot": null, "shard": null, "nodes": null}));
+        }
+        Home::Inherited => return Err(invalid()),
+    };
+    let shard = directory.shard_of(slot).and_then(|group| directory.shard(group));
+    let shard =
+        shard.ok_or_else(|| ServeError::Rejected("this node belongs to no cluster yet".to_owned()))?;
+    Ok(
+        json!({"account_id": id.to_string(), "slot": slot.number(), "shard": shard.group, "nodes": shard.wanted}),
+    )
 }
 
 fn without_amounts(metrics: &str) -> String {

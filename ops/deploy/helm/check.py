@@ -55,6 +55,7 @@ OBJECT_STORAGE = [
     *("--set", "archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
     *("--set", "backup.secret=key,backup.test.schedule=@weekly,zones.enabled=true"),
     *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
+    *("--set", "documents.fontsClaim=fonts", "--set-string", 'documents.config=bank = "Small Bank"'),
 ]
 RESTORED = ["--set", "restore.claim=old,restore.secret=key,restore.until=2026-12-20T14:30:05Z,restore.archive.claim=old-archive"]
 STANDBY = [*STORE, "--set", "restore.url=s3://old/backup,restore.standby=north,restore.archive.url=s3://old/archive"]
@@ -112,7 +113,10 @@ def check_rules(texts: list[str]) -> None:
     seen = {(one["name"], one.get("subPath") or one.get("subPathExpr")) for one in mounts}
     keys = {below for volume, below in seen if volume == "certificates"}
     expect(keys == {"authority.pem", "$(POD).pem", "$(POD).key"}, "a pod sees no key but its own")
-    expect(("archive", "fen") in seen, "the kubelet creates the archive's folder")
+    expect(("archive", None) in seen, "the kubelet does not create the archive's directory, which root would own")
+    expect("FEN_CREATE_ARCHIVE" in json.dumps(pod_template(full)), "the node creates the archive's directory")
+    expect("FEN_PAPER_CONFIG" in json.dumps(pod_template(stored)), "the node reads `documents.config`")
+    expect('"claimName": "fonts"' in json.dumps(pod_template(stored)), "the node has the fonts of `documents.fontsClaim`")
     expect(ends_job(documents(replaced, "Job")[0]["spec"], 1), "a change that awaits approval is not requested again")
     found = documents(full, "Job")[0]["spec"]["template"]["spec"]["containers"][0]["args"]
     expect("--replicas 5" in " ".join(found), "the cluster is initialised with `replicas`")
@@ -146,7 +150,7 @@ def check(fen: Path) -> None:
                 for name, text in data.items():
                     if not name.endswith(".toml"):
                         continue
-                    if name in ("relay.toml", "standby.toml"):
+                    if name in ("relay.toml", "standby.toml", "paper.toml"):
                         tomllib.loads(text)
                         continue
                     file.write_text(text)
@@ -233,7 +237,8 @@ class Release:
         data.mkdir(exist_ok=True)
         mounts = self.files().mounts(self.template, name, self.folder / f"volumes-{place}-{self.net.count}", data)
         pod = Pod(self.net, self.fen, name, [f"{name}.fen-nodes.bank.svc"], mounts)
-        pod.start(self.template["containers"][0]["args"])
+        container = self.template["containers"][0]
+        pod.start(container["args"], {one["name"]: one["value"] for one in container["env"] if "value" in one})
         self.pods[place] = pod
         return pod
 

@@ -147,7 +147,7 @@ def optional_features(release: Release) -> None:
     plane.call("POST", f"{CORE}/pods/stored-0/binding", binding)
     pod = plane.call("GET", f"{CORE}/pods/stored-0")
     node = pod["spec"]["containers"][0]
-    sources = {variable["name"]: variable["valueFrom"]["fieldRef"]["fieldPath"] for variable in node["env"]}
+    sources = {one["name"]: one["valueFrom"]["fieldRef"]["fieldPath"] for one in node["env"] if "valueFrom" in one}
     expect(pod["metadata"]["labels"].get(ZONE) == "east", "a pod has its machine's zone")
     expect(sources["ZONE"] == f"metadata.labels['{ZONE}']" and "--zone=$(ZONE)" in node["args"], "a node gets its pod's zone")
 

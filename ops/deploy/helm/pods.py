@@ -183,10 +183,11 @@ class Pod:
         lines.append(f'exec chroot {root} /usr/bin/fen "$@"')
         return [*self.net.inside(self.host), "unshare", "-m", "sh", "-c", "\n".join(lines), *words]
 
-    def start(self, arguments: list[str]) -> None:
+    def start(self, arguments: list[str], variables: dict[str, str] | None = None) -> None:
         """Starts the container's main process in the background."""
         log = (self.net.folder / f"{self.name}.log").open("ab")
-        self.process = subprocess.Popen(self.command(arguments), stdout=log, stderr=log)
+        environment = {**os.environ, **(variables or {})}
+        self.process = subprocess.Popen(self.command(arguments), stdout=log, stderr=log, env=environment)
 
     def run(self, arguments: list[str]) -> subprocess.CompletedProcess[str]:
         """Runs another process in the container, such as a probe."""

@@ -57,6 +57,11 @@ hosts: []
 # Keys that the chart sets are rejected here; use the values `hosts` and `archive` instead.
 config: ""
 
+# Statements and letters that the console prints.
+documents:
+  config: ""                  # the contents of paper.toml
+  fontsClaim: ""              # a volume with fonts that all pods can mount; it appears as /usr/share/fen/fonts
+
 # The store behind every s3:// URL below. Such a URL requires all three values.
 objectStorage:
   endpoint: ""                # for example https://s3.bank.example

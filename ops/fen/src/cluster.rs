@@ -8,6 +8,7 @@ mod backup;
 mod certificates;
 mod debug_bundle;
 mod drain;
+mod locate;
 mod membership_change;
 mod prepare;
 mod ready;
@@ -41,6 +42,7 @@ enum Command {
     Prepare(prepare::Prepare),
     Init(Init),
     Status(Status),
+    Locate(locate::Locate),
     Ready(ready::Ready),
     DebugBundle(debug_bundle::DebugBundle),
     AddNode(AddNode),
@@ -292,6 +294,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             print_stdout(&text)?;
         }
         Command::Status(status) => return status::run(&status.reach, json),
+        Command::Locate(options) => locate::run(options, json)?,
         Command::DebugBundle(options) => return debug_bundle::run(options, json),
         Command::Seed(options) => return seed::run(options, json),
         Command::Ready(options) => return ready::run(options, json),

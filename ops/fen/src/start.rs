@@ -74,6 +74,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let level = arguments.log.map(Ok).or(from_environment).transpose();
     let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
     let config = read_config(arguments).map_err(Failure::usage)?;
+    if std::env::var_os("FEN_CREATE_ARCHIVE").is_some_and(|value| value == "1") {
+        create_archive(&config)?;
+    }
     #[cfg(feature = "profiling")]
     fen_cluster::diagnostics::set_profiler(crate::profiler::profile);
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
@@ -83,6 +86,22 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             log::init(level.unwrap_or(Level::Info), arguments.log_json, traces.as_deref(), config.node)?;
         serve(config, arguments).await
     })
+}
+
+/// Creates the log archive's directory. By default a node does not, because a missing directory means that the shared
+/// file system is not mounted. A container starts only after its volumes are mounted.
+fn create_archive(config: &Config) -> Result<(), Failure> {
+    use std::os::unix::fs::DirBuilderExt as _;
+    let Some(directory) = config.archive.as_ref().map(|archive| &archive.directory) else { return Ok(()) };
+    if fen_objects::is_url(directory) {
+        return Ok(());
+    }
+    match std::fs::DirBuilder::new().mode(0o700).create(directory) {
+        Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
+            Err(Failure::unreachable(format!("cannot create {}: {error}", directory.display())))
+        }
+        Ok(()) | Err(_) => Ok(()),
+    }
 }
 
 /// Reads the configuration, and applies the command line to it.

@@ -1,5 +1,5 @@
 //! A debug bundle describes a node and contains none of its secrets or customer data. The node is also used to
-//! check `fen cluster seed`.
+//! check `fen cluster locate` and `fen cluster seed`.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
@@ -38,6 +38,8 @@ fn bundle_has_diagnostics_and_nothing_private() {
     // The node logs this change with the principal's name.
     run("access grant xanthippe teller");
     run("cluster backup backup");
+    let located: serde_json::Value = serde_json::from_str(&run("cluster locate 7741990231 --json")).unwrap();
+    assert_eq!(located["accounts"][0]["shard"], 1, "{located}");
 
     let has_profiler = cfg!(feature = "profiling");
     run(if has_profiler {

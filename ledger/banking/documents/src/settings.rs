@@ -8,6 +8,8 @@ use std::path::{Path, PathBuf};
 
 /// The name of the settings file.
 const FILE: &str = "paper.toml";
+/// The environment variable that names a settings file elsewhere.
+const FILE_VARIABLE: &str = "FEN_PAPER_CONFIG";
 
 /// Settings for outgoing mail.
 #[derive(Clone, PartialEq, Eq, Deserialize, Debug)]
@@ -62,12 +64,13 @@ impl DocumentSettings {
         toml::from_str(&text).map_err(|error| settings_error(&error.message()))
     }
 
-    /// Reads the settings file in the bank's payment files directory.
+    /// Reads the settings file that `FEN_PAPER_CONFIG` names, or else the one in the bank's payment files directory.
     ///
     /// # Errors
     /// See [`DocumentSettings::read`].
     pub fn read_from_dir(files: &Path) -> Result<Self, DocumentError> {
-        Self::read(&files.join(FILE))
+        let elsewhere = std::env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty());
+        Self::read(&elsewhere.map_or_else(|| files.join(FILE), PathBuf::from))
     }
 
     /// Returns the default document language.

@@ -51,3 +51,13 @@ data:
   AWS_ENDPOINT_URL: {{ .Values.objectStorage.endpoint | quote }}
   FEN_ARCHIVE_KEY_FILE: /etc/fen/object-key/archive.key
 {{- end }}
+{{- with (.Values.documents).config }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-documents
+  labels: {{- include "fen.labels" $ | nindent 4 }}
+data:
+  paper.toml: {{ . | toJson }}
+{{- end }}

@@ -1,5 +1,6 @@
 {{- $name := include "fen.name" . }}
 {{- $restore := .Values.restore | default dict }}
+{{- $documents := .Values.documents | default dict }}
 {{- $sourceBackups := include "fen.sourceBackups" . }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -94,6 +95,13 @@ spec:
             - name: ZONE
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } }
             {{- end }}
+            {{- if .Values.archive.claim }}
+            # The node creates its directory on the volume. The kubelet would create a missing subPath as root.
+            - { name: FEN_CREATE_ARCHIVE, value: "1" }
+            {{- end }}
+            {{- if $documents.config }}
+            - { name: FEN_PAPER_CONFIG, value: /etc/fen/documents/paper.toml }
+            {{- end }}
           {{- include "fen.objectStorage" . | nindent 10 }}
           ports:
             - { name: client, containerPort: 7001 }
@@ -124,8 +132,13 @@ spec:
             - { name: certificates, mountPath: /etc/fen/certificates/node.pem, subPathExpr: $(POD).pem, readOnly: true }
             - { name: certificates, mountPath: /etc/fen/certificates/node.key, subPathExpr: $(POD).key, readOnly: true }
             {{- if .Values.archive.claim }}
-            # A node never creates this directory, but the kubelet creates a missing subPath.
-            - { name: archive, mountPath: /mnt/archive/fen, subPath: fen }
+            - { name: archive, mountPath: /mnt/archive }
+            {{- end }}
+            {{- if $documents.config }}
+            - { name: documents, mountPath: /etc/fen/documents }
+            {{- end }}
+            {{- if $documents.fontsClaim }}
+            - { name: fonts, mountPath: /usr/share/fen/fonts, readOnly: true }
             {{- end }}
             {{- if ($restore.archive).claim }}
             # Writable, because a standby reports its progress and fences the other site through it.
@@ -138,6 +151,12 @@ spec:
         - { name: certificates, secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440 } }
         {{- if .Values.archive.claim }}
         - { name: archive, persistentVolumeClaim: { claimName: {{ .Values.archive.claim }} } }
+        {{- end }}
+        {{- if $documents.config }}
+        - { name: documents, configMap: { name: {{ $name }}-documents } }
+        {{- end }}
+        {{- with $documents.fontsClaim }}
+        - { name: fonts, persistentVolumeClaim: { claimName: {{ . }}, readOnly: true } }
         {{- end }}
         {{- with $restore.claim }}
         - { name: source-backup, persistentVolumeClaim: { claimName: {{ . }}, readOnly: true } }

@@ -15,6 +15,9 @@ const TEMPLATE: &str = include_str!("../../../deploy/node.toml");
 /// The template's placeholders for the machine's address and the cluster id.
 const ADDRESS_PLACEHOLDER: &str = "10.0.0.1";
 const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
+/// The template's data directory, and its archive section, which is commented out.
+const DATA_PLACEHOLDER: &str = "\"/var/lib/fen\"";
+const ARCHIVE_PLACEHOLDER: &str = "# [archive]\n# directory = \"/mnt/archive/fen\"";
 
 /// Write the configurations and certificates of a new cluster: one directory for each machine.
 #[derive(Args, Debug)]
@@ -33,6 +36,12 @@ pub(super) struct Prepare {
     /// The machines' addresses or names, as the other machines and clients reach them.
     #[arg(value_name = "HOST", required = true)]
     hosts: Vec<String>,
+    /// The nodes' data directory. Under systemd, another one needs `ReadWritePaths=` in the unit.
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/fen")]
+    data_dir: String,
+    /// Enable the log archive, in a directory that all nodes share or at an s3:// URL.
+    #[arg(long, value_name = "FOLDER")]
+    archive: Option<String>,
 }
 
 /// Runs the command.
@@ -53,11 +62,19 @@ pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
     if let Some(host) = options.hosts.iter().find(|host| !is_host(host)) {
         return Err(Failure::usage(format!("{host}: expected an IP address or host name, without a port")));
     }
+    // The nodes would resolve a relative path against /etc/fen, not against the working directory.
+    if !options.data_dir.starts_with('/') {
+        return Err(Failure::usage("--data-dir must be an absolute path"));
+    }
+    let archive = options.archive.as_deref();
+    if archive.is_some_and(|archive| !archive.starts_with('/') && !archive.starts_with("s3://")) {
+        return Err(Failure::usage("--archive must be an absolute path or an s3:// URL"));
+    }
     let cluster = uuid::Uuid::new_v4().simple().to_string();
     let authority = CaDirectory::open_or_create(&dir.join("authority")).map_err(ca_failure)?;
     for (node, host) in (1..).zip(&options.hosts) {
         let file = dir.join(format!("node-{node}")).join("node.toml");
-        write(&file, &render_config(&cluster, node, host))?;
+        write(&file, &with_storage(&render_config(&cluster, node, host), &options.data_dir, archive))?;
         let config = Config::read(&file).map_err(|error| Failure::usage(error.to_string()))?;
         authority.issue_node(&config, fen_net::CERTIFICATE_DAYS).map_err(ca_failure)?;
     }
@@ -99,6 +116,13 @@ fn render_config(cluster: &str, node: u64, host: &str) -> String {
     }
 }
 
+/// Sets a configuration's data directory and log archive. A JSON string is also a valid TOML string.
+fn with_storage(config: &str, data_dir: &str, archive: Option<&str>) -> String {
+    let text = config.replace(DATA_PLACEHOLDER, &json!(data_dir).to_string());
+    let Some(archive) = archive else { return text };
+    text.replace(ARCHIVE_PLACEHOLDER, &format!("[archive]\ndirectory = {}", json!(archive)))
+}
+
 fn write(file: &Path, text: &str) -> Result<(), Failure> {
     let error = |error: std::io::Error| Failure::unreachable(format!("{}: {error}", file.display()));
     std::fs::create_dir_all(file.parent().unwrap_or(Path::new(""))).map_err(error)?;
@@ -127,5 +151,18 @@ mod tests {
             assert!(config.security.key.unwrap().ends_with("node-2.key"));
         }
         assert!(!is_host("10.0.0.1:7001") && !is_host("") && is_host("node-1"));
+    }
+
+    #[test]
+    fn config_has_the_requested_data_directory_and_archive() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("node.toml");
+        for archive in [None, Some("/mnt/logs"), Some("s3://bank/logs")] {
+            let text = with_storage(&render_config(&"5".repeat(32), 1, "10.1.2.3"), "/srv/\"fen\"", archive);
+            std::fs::write(&file, text).unwrap();
+            let config = Config::read(&file).unwrap();
+            assert_eq!(config.data, Path::new("/srv/\"fen\""));
+            assert_eq!(config.archive.map(|archive| archive.directory), archive.map(PathBuf::from));
+        }
     }
 }
