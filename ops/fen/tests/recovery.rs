@@ -1,5 +1,7 @@
 //! Disaster recovery and readiness, with real processes: no command reports a success that it has not verified.
 
+mod lost_shard;
+
 use crate::nodes::{Nodes, wait_until};
 use fen_api::{Client, ClientOptions};
 use fen_cluster::local::Layout;

@@ -33,6 +33,7 @@ use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::install;
 use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_books, shard_dir};
 use fen_book::AccountId;
+use fen_book::home::{Home, home};
 use fen_net::Release;
 use fen_raft::{
     CommittedEntry, EntryBatch, Executor, GroupId, LogPosition, Recipient, SnapshotMark, StateMachine as _,
@@ -147,6 +148,7 @@ pub fn recover_shard(
     };
     job.directory = job.directory_at(request.until)?;
     job.check_replicas()?;
+    job.check_suspense_accounts()?;
     job.clear(Path::new(SCRATCH))?;
     let recovered = job.run(backup);
     job.clear(Path::new(SCRATCH))?;
@@ -194,6 +196,22 @@ impl ShardRecoveryJob<'_> {
             Some(other) => Err(reject(format!(
                 "node {other} may still have a replica of shard {group}: start it, or stop it permanently and run fen cluster \
                  replace-node --lost {other} --detach"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that the shard serves the suspense accounts. After a split it also has copies of accounts that have moved.
+    fn check_suspense_accounts(&self) -> Result<(), BackupError> {
+        let group = self.request.group;
+        let is_served = |account: AccountId| match home(account) {
+            Home::Slot(slot) => self.directory.shard_of(slot) == Some(GroupId(group)),
+            Home::Everywhere => true,
+            Home::Inherited => false,
+        };
+        match self.request.suspense.iter().find(|account| !is_served(**account)) {
+            Some(account) => Err(reject(format!(
+                "the suspense account {account} is not on shard {group}: fen cluster locate shows an account's shard"
             ))),
             None => Ok(()),
         }

@@ -36,7 +36,8 @@ pub(super) struct RecoverShard {
     /// The shard's number.
     #[arg(long, value_name = "N")]
     shard: u32,
-    /// An account of the bank that stands in for a customer whose side of a transfer cannot be repeated. One for each currency.
+    /// An account of the bank on this shard, without balance limits. It stands in for a customer whose side of a transfer cannot be
+    /// repeated. One for each currency.
     #[arg(long, value_name = "ACCOUNT", value_parser = crate::ids::id)]
     suspense: Vec<u128>,
     /// Replace the node's replica, giving up whatever the shard acknowledged after the end of its surviving log.

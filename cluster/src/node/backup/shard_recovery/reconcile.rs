@@ -15,7 +15,6 @@ use data_encoding::HEXLOWER;
 use fen_api::records;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::{Step, is_clearing, step_id};
-use fen_book::home::{Home, home};
 use fen_book::{
     AccountId, Amount, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -76,7 +75,8 @@ pub(super) fn directory_updates(group: u32, earlier: &Directory, now: &Directory
     commands
 }
 
-/// Finds the commands that reconcile the ledger that `open` returns, or the reason why there are none.
+/// Finds the commands that reconcile the ledger that `open` returns, or the reason why there are none. The shard
+/// must serve the suspense accounts.
 pub(super) fn plan(
     open: &dyn Fn() -> io::Result<ShardLedger>,
     updates: &[PackedCommand],
@@ -105,8 +105,7 @@ pub(super) fn plan(
         let known = substitutes.len();
         for (transfer, status) in &rejected {
             let is_usable = |id: &&AccountId| {
-                home(**id) == Home::Everywhere
-                    && !is_clearing(**id)
+                !is_clearing(**id)
                     && books
                         .shard()
                         .book()
@@ -122,7 +121,7 @@ pub(super) fn plan(
             return Ok(Err(format!(
                 "transfer {} from account {} to account {} exists on another shard, but this shard rejects its side \
                  ({status}): with --suspense, name an account of the bank in ledger {} that has no balance limits and \
-                 that this shard already had",
+                 that this shard already had (ops/runbooks/LostShard.md)",
                 transfer.id,
                 transfer.debit_account_id,
                 transfer.credit_account_id,

@@ -1,0 +1,182 @@
+//! `fen cluster recover-shard` when the log archive lacks the shard's last payments.
+
+use super::{CLUSTER, copy_tree, edit_config, stderr};
+use crate::nodes::{Nodes, wait_until};
+use serde_json::{Value, json};
+use std::fs;
+use std::path::PathBuf;
+use std::process::Output;
+
+/// The bank's cash account, of which every shard has a part.
+const CASH: &str = "ffffffff-ffff-ffff-0000-0000000f1001";
+
+/// Three nodes with a log archive. Shard 2 has a single replica, on node 3.
+struct ShardedBank {
+    nodes: Nodes,
+}
+
+impl ShardedBank {
+    fn new() -> Self {
+        let mut bank = Self { nodes: Nodes::new() };
+        fs::create_dir(bank.nodes.directory().join("archive")).unwrap();
+        (1..=3).for_each(|node| bank.add(node));
+        bank.nodes.run_ok(&["cluster", "init", "node-1.toml", "node-2.toml", "node-3.toml"]);
+        bank.succeed("cluster rebalance --pause");
+        bank.succeed("cluster add-shard --nodes 3");
+        bank
+    }
+
+    fn add(&mut self, node: u64) {
+        self.nodes.write_config(node, CLUSTER);
+        edit_config(&self.nodes, node, |text| {
+            format!(
+                "{text}[archive]\ndirectory = \"archive\"\nevery_seconds = 1\n[limits]\nreplay_mb = 1\nkept_entries = 1\n"
+            )
+        });
+        self.nodes.start(node);
+    }
+
+    fn run(&self, command: &str) -> Output {
+        let line = format!("{command} --json --endpoint {}", self.nodes.endpoints(&[1, 2]).join(","));
+        self.nodes.run(&line.split(' ').collect::<Vec<_>>())
+    }
+
+    fn succeed(&self, command: &str) -> Value {
+        let output = self.run(command);
+        assert!(output.status.success(), "{command}: {}", stderr(&output));
+        serde_json::from_slice(&output.stdout).unwrap_or_default()
+    }
+
+    fn rejected(&self, command: &str) -> String {
+        let output = self.run(command);
+        assert_eq!(output.status.code(), Some(1), "{command}: {}", stderr(&output));
+        stderr(&output)
+    }
+
+    /// Returns account ids that belong on a shard.
+    fn ids_on(&self, shard: u32) -> Vec<String> {
+        let ids: Vec<String> = (1001..1021).map(|id: u32| id.to_string()).collect();
+        let located = self.succeed(&format!("cluster locate {}", ids.join(" ")));
+        let accounts =
+            located["accounts"].as_array().unwrap().iter().filter(|account| account["shard"] == shard);
+        accounts.map(|account| account["account_id"].as_str().unwrap().to_owned()).collect()
+    }
+
+    fn exec(&self, lines: &str) -> String {
+        Nodes::exec(&["--endpoint", &self.nodes.endpoints(&[1, 2]).join(",")], lines)
+    }
+
+    /// Sends one command for each id.
+    fn pay(&self, ids: std::ops::Range<u32>, (debit, credit): (&str, &str), amount: u64) {
+        let command = |id: u32| {
+            let event = json!({
+                "id": id, "debit_account_id": debit, "credit_account_id": credit, "amount": amount, "ledger": 392, "code": 1,
+            });
+            format!("{}\n", json!({"op": "create_transfers", "events": [event]}))
+        };
+        let responses = self.exec(&ids.clone().map(command).collect::<String>());
+        let posted = responses.matches("\"created\"").count() + responses.matches("\"exists\"").count();
+        assert_eq!(posted, ids.len(), "{responses}");
+    }
+
+    fn balance(&self, account: &str) -> i64 {
+        let response = self.exec(&format!("{}\n", json!({"op": "lookup_accounts", "ids": [account]})));
+        let response: Value = serde_json::from_str(&response).unwrap();
+        let side = |name: &str| response["results"][0][name].as_str().unwrap().parse::<i64>().unwrap();
+        side("credits_posted") - side("debits_posted")
+    }
+
+    fn status(&self) -> Value {
+        serde_json::from_slice(&self.run("cluster status").stdout).unwrap_or_default()
+    }
+
+    async fn await_health(&self) {
+        wait_until("all is well", async || {
+            let status = self.status();
+            status["troubles"] == json!([]) && status["under_way"] == json!([])
+        })
+        .await;
+    }
+
+    fn archived_log(&self) -> PathBuf {
+        self.nodes.directory().join("archive").join(CLUSTER).join("2")
+    }
+
+    /// Takes a backup, and copies the shard's archived log while nothing writes to it.
+    async fn back_up(&mut self, copy: &str) {
+        self.succeed("cluster backup backup");
+        wait_until("the shard's log is archived", async || self.archived_log().is_dir()).await;
+        self.nodes.kill(3);
+        copy_tree(&self.archived_log(), &self.nodes.directory().join(copy));
+        self.nodes.start(3);
+        self.await_health().await;
+    }
+
+    /// Stops node 3, and discards what it has archived since the copy was made.
+    fn lose_archived_tail(&mut self, copy: &str) {
+        self.nodes.kill(3);
+        fs::remove_dir_all(self.archived_log()).unwrap();
+        fs::rename(self.nodes.directory().join(copy), self.archived_log()).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.ids_on(1), bank.ids_on(2));
+    let (payee, payer, suspense) = (healthy[0].as_str(), lost[0].as_str(), lost[1].as_str());
+    for account in [payer, payee] {
+        bank.succeed(&format!("account open {account} --currency JPY"));
+    }
+    for account in [CASH, suspense] {
+        bank.succeed(&format!("account open {account} --currency JPY --bank"));
+    }
+
+    // Only the replica's checkpoint has these deposits: its log is purged, and the archive ends before them.
+    bank.back_up("first").await;
+    bank.pay(1..2, (CASH, payer), 1_000);
+    let deposited_at = bank.status()["groups"][2]["last_index"].as_u64().unwrap();
+    bank.pay(1_000..1_300, (CASH, payer), 1);
+    wait_until("the log is purged", async || {
+        bank.status()["groups"][2]["purged_index"].as_u64() > Some(deposited_at)
+    })
+    .await;
+    bank.pay(2..3, (payer, payee), 1_200);
+    bank.lose_archived_tail("first");
+    let recovered = bank.succeed("cluster recover-shard backup node-3.toml --shard 2 --accept-data-loss");
+    assert_eq!((&recovered["source"], &recovered["suspended"]), (&json!("replica"), &json!([])));
+    bank.nodes.start(3);
+    bank.await_health().await;
+    assert_eq!((bank.balance(payer), bank.balance(payee)), (100, 1_200));
+
+    // The replica is lost too. The payee keeps a payment that was funded by a lost deposit.
+    bank.back_up("second").await;
+    bank.pay(3..4, (CASH, payer), 5_000);
+    bank.pay(4..5, (payer, payee), 4_000);
+    bank.lose_archived_tail("second");
+    bank.add(4);
+    bank.succeed("cluster replace-node --lost 3 node-4.toml --detach");
+    wait_until("node 4 is a voter of the healthy groups", async || {
+        let status = bank.status();
+        (0..2).all(|group| status["groups"][group]["voters"] == json!([1, 2, 4]))
+    })
+    .await;
+    bank.nodes.kill(4);
+    let recover = "cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss";
+    assert!(bank.rejected(recover).contains("--suspense"));
+    assert!(bank.rejected(&format!("{recover} --suspense {payee}")).contains("is not on shard 2"));
+    let recovered = bank.succeed(&format!("{recover} --suspense {suspense}"));
+    let suspended = recovered["suspended"].as_array().unwrap();
+    assert_eq!(
+        suspended.iter().map(|one| [&one["id"], &one["amount"]]).collect::<Vec<_>>(),
+        [[&json!("4"), &json!("4000")]]
+    );
+    bank.nodes.start(4);
+    bank.await_health().await;
+    bank.succeed("verify");
+    assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [100, 5_200, -4_000]);
+
+    bank.pay(3..4, (CASH, payer), 5_000);
+    bank.pay(5..6, (payer, suspense), 4_000);
+    assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [1_100, 5_200, 0]);
+}
