@@ -10,6 +10,7 @@ The drill `upgrade` starts from the program that `--previous` names. The others 
 from __future__ import annotations
 
 import argparse
+import itertools
 import json
 import os
 import re
@@ -63,7 +64,8 @@ class Site:
             (self.folder / f"node-{node}.toml").write_text(
                 f'cluster = "{self.cluster}"\nnode = {node}\ndata = "data-{node}"\n'
                 f'peer_address = "{host}:7101"\nclient_address = "{host}:7001"\n'
-                f'[security]\nauthority = "authority.pem"\ncertificate = "node-{node}.pem"\nkey = "node-{node}.key"\n{TUNING}{more}'
+                f'[security]\nauthority = "authority.pem"\ncertificate = "node-{node}.pem"\nkey = "node-{node}.key"\n'
+                f"{TUNING}{more}"
             )
 
     def create(self, nodes: range, shards: int, more: str = "") -> None:
@@ -154,7 +156,7 @@ def business(rounds: int = 1) -> list[Payment]:
     payments = []
     for _ in range(rounds):
         payments += [payment(CASH, customer, 100) for customer in CUSTOMERS]
-        payments += [payment(one, other, one - 1000) for one, other in zip(CUSTOMERS, CUSTOMERS[1:], strict=False)]
+        payments += [payment(one, other, one - 1000) for one, other in itertools.pairwise(CUSTOMERS)]
     return payments
 
 
