@@ -144,13 +144,17 @@ fn build_api_docs() -> Result<(), ExitCode> {
     let mut cargo = command(env!("CARGO"));
     cargo.args(["doc", "--locked", "--workspace", "--no-deps", CI_FEATURES, "--lib", "--examples"]);
     cargo.args(DOCUMENTED_PROGRAMS.iter().flat_map(|program| ["--bin", program]));
-    cargo.env("RUSTDOCFLAGS", "--deny warnings");
+    cargo.env("RUSTDOCFLAGS", "--deny warnings").env("RUSTDOC", rustdoc_wrapper());
     let clippy = Path::new(env!("CARGO")).with_file_name("clippy-driver");
     if clippy.exists() {
         cargo.env("RUSTC_WORKSPACE_WRAPPER", clippy);
         cargo.env("CLIPPY_ARGS", "--deny__CLIPPY_HACKERY__warnings__CLIPPY_HACKERY__");
     }
     run(&mut cargo)
+}
+
+fn rustdoc_wrapper() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("rustdoc-wrapper")
 }
 
 /// Installs the Debian packages that the optional features and the end-to-end tests need.

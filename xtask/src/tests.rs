@@ -29,7 +29,7 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
         built?;
         scope.spawn(|| worker(Kind::Other));
         scope.spawn(|| worker(Kind::Other));
-        crate::cargo(&[arguments, &["--doc"]].concat())
+        crate::run(cargo().args(arguments).arg("--doc").env("RUSTDOC", crate::rustdoc_wrapper()))
     });
     let failed = queue.state().failed.clone();
     for program in &failed {

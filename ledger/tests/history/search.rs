@@ -8,15 +8,16 @@ use fen_ledger::{
 };
 
 fn check(world: &World, search: &TransferSearch) {
+    let all = world.posted.iter().map(|(transfer, _)| transfer);
+    let mut matching: Vec<&Transfer> = all.filter(|transfer| search.finds(transfer)).collect();
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
+        if direction == Direction::NewestFirst {
+            matching.reverse();
+        }
         for limit in [3, 8_189] {
             let search = TransferSearch { direction, limit, ..search.clone() };
-            let all = world.posted.iter().map(|(transfer, _)| *transfer);
-            let mut expected: Vec<Transfer> = all.filter(|transfer| search.finds(transfer)).collect();
-            if direction == Direction::NewestFirst {
-                expected.reverse();
-            }
-            expected.truncate(usize::try_from(limit).unwrap());
+            let expected: Vec<Transfer> =
+                matching.iter().take(usize::try_from(limit).unwrap()).map(|transfer| **transfer).collect();
             let found = world.ledger.search_transfers(&search).unwrap();
             assert!(found.transfers == expected && found.faults.is_empty(), "{search:?}");
         }
