@@ -108,6 +108,7 @@ mod outcomes;
 #[doc(hidden)]
 pub mod past;
 pub mod proof;
+mod queries;
 mod recovery;
 pub mod reports;
 mod retired;
@@ -122,14 +123,13 @@ mod stop;
 mod ticket;
 mod totals;
 pub mod turnover;
+mod verification;
 
 use crate::async_ledger::QueryPool;
 use crate::durable::Durable;
 use crate::memory::Memory;
-use crate::past::Past as _;
-use crate::shard::Shard;
 use crate::stop::StopReason;
-use fen_lookup::{IndexKind, Lookup};
+use fen_lookup::Lookup;
 use fen_store::disk::{Disk, RealDisk};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -186,12 +186,6 @@ pub struct Ledger {
 
 /// The subdirectory for secondary indexes.
 const LOOKUP_DIR: &str = "lookup";
-
-/// Replaces empty caller names with the name for the process that embeds the ledger.
-fn default_to_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
-    let local = |name: String| if name.is_empty() { LOCAL.to_owned() } else { name };
-    names.into_iter().map(|name| name.map(local)).collect()
-}
 
 fn lock(memory: &Mutex<Memory>) -> MutexGuard<'_, Memory> {
     memory.lock().unwrap_or_else(PoisonError::into_inner)
@@ -311,194 +305,6 @@ impl Ledger {
         }
     }
 
-    /// Looks up accounts by id. Unknown ids give `None`.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn lookup_accounts(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
-        let ids = ids.to_vec();
-        self.look(move |book| ids.iter().map(|id| book.account(*id)).collect())
-    }
-
-    /// Returns all payment files in key order.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn batches(&self) -> LedgerResult<Vec<BatchEntry>> {
-        self.look(|book| book.batches().iter().cloned().collect())
-    }
-
-    /// Returns the selected standing instructions.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {
-        self.look(move |book| book.batches().standing().find(which))
-    }
-
-    /// Returns the business date, or `None` before the first loan or day-end.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn business_date(&self) -> LedgerResult<Option<BusinessDate>> {
-        self.look(|book| book.loans().business_date())
-    }
-
-    /// Looks up loans with their instalments as of the business date. Unknown ids give `None`.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn lookup_loans(&self, ids: &[LoanId]) -> LedgerResult<Vec<Option<LoanView>>> {
-        let ids = ids.to_vec();
-        self.look(move |book| ids.iter().map(|id| book.loans().view(*id, book.accounts())).collect())
-    }
-
-    /// Looks up accounts with all their reservations, each at a single point in time. Unknown ids give
-    /// `None`.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn lookup_positions(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Position>>> {
-        let ids = ids.to_vec();
-        self.look(move |book| ids.iter().map(|id| book.position(*id)).collect())
-    }
-
-    /// Looks up transfers by id. Unknown ids give `None`.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-    pub fn lookup_transfers(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
-        let owned_ids = ids.to_vec();
-        let tail = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
-        match &self.backend {
-            Backend::Memory(_) => Ok(history::only_transfers(tail)),
-            Backend::Durable(durable) => history::lookup_transfers(durable.journal(), ids, tail),
-        }
-    }
-
-    /// Returns one account's transfers.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-    pub fn account_transfers(&self, filter: &AccountFilter) -> LedgerResult<Vec<Transfer>> {
-        let filter = *filter;
-        match &self.backend {
-            Backend::Memory(memory) => Ok(lock_and_expire(memory)?.book.tail_account_transfers(&filter)),
-            Backend::Durable(durable) => {
-                match durable.read(move |shard| history::tail_transfers(shard.book(), &filter))? {
-                    Some(part) => history::account_transfers(durable.journal(), part, &filter),
-                    None => Ok(Vec::new()),
-                }
-            }
-        }
-    }
-
-    /// Returns one account's balances after each of its transfers. The account must have the history flag.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-    pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalanceLine>> {
-        let filter = *filter;
-        match &self.backend {
-            Backend::Memory(memory) => {
-                let memory = lock_and_expire(memory)?;
-                let part = history::tail_balances(&memory.book, &filter);
-                Ok(part.map(history::TailPart::into_tail).unwrap_or_default())
-            }
-            Backend::Durable(durable) => {
-                match durable.read(move |shard| history::tail_balances(shard.book(), &filter))? {
-                    Some(part) => history::account_balances(durable.journal(), part, &filter),
-                    None => Ok(Vec::new()),
-                }
-            }
-        }
-    }
-
-    /// Returns a page of an account's statement. See [`statement::statement`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn statement(&self, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
-        statement::statement(self, request)
-    }
-
-    /// Returns the transfers that one loan's events posted. See [`loan_postings::loan_postings`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn loan_postings(
-        &self,
-        loan: LoanId,
-        direction: Direction,
-        limit: u32,
-    ) -> LedgerResult<Vec<Transfer>> {
-        loan_postings::loan_postings(self, loan, direction, limit)
-    }
-
-    /// Returns posted and reserved turnover. See [`turnover::turnover`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn turnover(&self, request: &TurnoverQuery) -> LedgerResult<Turnovers> {
-        turnover::turnover(self, request)
-    }
-
-    /// Searches for accounts. See [`search::accounts`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn search_accounts(&self, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
-        search::accounts(self, search)
-    }
-
-    /// Returns the numbers of sealed records and of accounts that the secondary indexes cover, or `None` if
-    /// they are disabled.
-    pub fn indexed(&self) -> Option<[u64; 2]> {
-        self.lookup()
-            .map(|lookup| [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.covered(kind)))
-    }
-
-    /// Searches for transfers. See [`search::transfers`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn search_transfers(&self, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
-        search::transfers(self, search)
-    }
-
-    /// Returns a page of the change feed. See [`feed::page`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn feed(&self, request: &FeedRequest) -> LedgerResult<FeedPage> {
-        feed::page(self, request)
-    }
-
-    /// Returns every account as of the end of a business date. See [`as_of::accounts_as_of`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn accounts_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<Account>> {
-        as_of::accounts_as_of(self, date)
-    }
-
-    /// Returns the accounts that match a filter.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn query_accounts(&self, filter: &QueryFilter) -> LedgerResult<Vec<Account>> {
-        let filter = *filter;
-        self.look(move |book| book.query_accounts(&filter))
-    }
-
-    /// Returns the transfers that match a filter.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
-    pub fn query_transfers(&self, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
-        history::query(self, filter)
-    }
-
     /// Advances an in-memory ledger's clock and returns the new time.
     ///
     /// # Errors
@@ -545,77 +351,6 @@ impl Ledger {
         }
     }
 
-    /// Recomputes all totals from the journal and checks every invariant. Commands continue concurrently.
-    /// They are blocked while the book is compared with the totals, a few hundred nanoseconds per account,
-    /// and then during each batch of loans.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped. Inconsistencies are reported in
-    /// [`Audit::faults`].
-    pub fn audit(&self) -> LedgerResult<Audit> {
-        match &self.backend {
-            Backend::Memory(memory) => {
-                let guard = lock_and_expire(memory)?;
-                audit::audit_book(&guard.book)
-                    .check_loans(|first| Ok(audit::audit_loan_batch(&guard.book, first)))
-            }
-            Backend::Durable(durable) => {
-                let mut sealed = durable.read(SealedAudit::new)?;
-                loop {
-                    let known = sealed.known_accounts();
-                    let position = durable.read(move |shard| shard.audit_place(known))?;
-                    if !sealed.add_up(&position) {
-                        break;
-                    }
-                }
-                let audit = durable.read(move |shard| sealed.finish(shard))?;
-                audit.check_loans(|first| durable.read(move |shard| shard.audit_lives(first)))
-            }
-        }
-    }
-
-    /// Returns the loans whose amounts are wrong although they match their events, for example because an
-    /// earlier release applied a rule that has since been corrected. Commands continue between batches.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn loan_findings(&self) -> LedgerResult<Vec<fen_book::loan::findings::LoanFinding>> {
-        let mut findings = Vec::new();
-        for first in (0..u32::MAX).step_by(audit::LIVES as usize) {
-            let review = move |book: &fen_book::Book| {
-                let is_left = usize::try_from(first).is_ok_and(|first| first < book.loans().len());
-                is_left.then(|| book.loans().findings(book.accounts(), first, audit::LIVES))
-            };
-            let batch = match &self.backend {
-                Backend::Memory(memory) => review(&lock_and_expire(memory)?.book),
-                Backend::Durable(durable) => durable.read(move |shard| review(shard.book()))?,
-            };
-            let Some(batch) = batch else { break };
-            findings.extend(batch);
-        }
-        Ok(findings)
-    }
-
-    /// Returns a SHA-256 digest of every balance, loan and agreement. Two ledgers with the same content have
-    /// the same digest.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn digest(&self) -> LedgerResult<[u8; 32]> {
-        match &self.backend {
-            Backend::Memory(memory) => Ok(digest::digest(&lock_and_expire(memory)?.book, &[])),
-            Backend::Durable(durable) => durable.read(Shard::digest),
-        }
-    }
-
-    /// Exports all records in a range as of now. See [`export::export`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn export(&self, request: export::ExportRequest) -> LedgerResult<export::Export<'_>> {
-        export::export(self, request)
-    }
-
     /// Moves sealed segments whose records are all older than `before` to the journal's archive, oldest
     /// first. Safe to run concurrently with other operations and to interrupt at any time. Returns the number
     /// of segments moved.
@@ -638,51 +373,6 @@ impl Ledger {
             }
         }
         Ok(count)
-    }
-
-    /// Returns the first timestamp of a business date that has started.
-    ///
-    /// # Errors
-    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
-    pub fn begin_of(&self, date: BusinessDate) -> LedgerResult<Timestamp> {
-        let period = Period::Booked { first: date, last: date };
-        self.look(move |book| statement::timestamps(&period, book).0)
-    }
-
-    /// Returns the callers that requested the given transfers. See [`actor::asked_by`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn asked_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(default_to_local(actor::requested_by(self, ids)?))
-    }
-
-    /// Returns the callers that opened the given accounts. See [`actor::opened_by`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn opened_by(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
-        Ok(default_to_local(actor::opened_by(self, ids)?))
-    }
-
-    /// Returns the hash tree over all records as of now. See [`proof::record_tree`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn record_tree(&self) -> LedgerResult<proof::RecordTree<'_>> {
-        proof::record_tree(self)
-    }
-
-    /// Returns the head of the history as of now, as stated in a digest. See [`proof::history_head`].
-    ///
-    /// # Errors
-    /// Same as the linked function.
-    pub fn history_head(&self, content: proof::Content) -> LedgerResult<proof::HistoryHead> {
-        let identity = match &self.backend {
-            Backend::Memory(_) => 0,
-            Backend::Durable(durable) => durable.identity(),
-        };
-        proof::history_head(self, identity, content)
     }
 }
 

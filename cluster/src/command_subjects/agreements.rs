@@ -1,12 +1,11 @@
 //! Determines what an account agreement command affects: its operation, its currency, and the amount that it
 //! moves now or later.
 
-use super::CommandFacts;
+use super::facts::CommandFacts;
 use fen_access::Operation;
 use fen_access::check::EventAttributes;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::home::{Home, home};
-use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount};
@@ -37,9 +36,7 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
     let account_ledger = facts.ledger_of(order.account_id).get();
     let assignment = order.act.receivable().and_then(|receivable| receivable.act.passing());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
-    // A named product decides the currency, whatever the event is.
-    let event = LoanOrder { id: 0, loan_id: 0, effective_on: order.effective_on, act: LoanAction::WriteOff };
-    let of_product = product_of_agreement(&order.act).map(|id| facts.loan_ledger_and_product(&event, id).0);
+    let of_product = product_of_agreement(&order.act).map(|id| facts.ledger_of_product(id));
     let ledgers = holders.map(|account| facts.ledger_of(account).get()).chain(of_product);
     ledgers.fold(account_ledger, |known, next| if known == 0 { next } else { known })
 }
@@ -66,14 +63,7 @@ pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<E
 /// Returns the product of the loan whose collection case a command changes, or zero.
 pub(super) fn product_of_case(order: &AgreementOrder, facts: &dyn CommandFacts) -> u128 {
     let AgreementAction::Collections(case) = &order.act else { return 0 };
-    // Any event that names no product makes the ledger look up that of the loan.
-    let event = LoanOrder {
-        id: 0,
-        loan_id: case.loan_id,
-        effective_on: order.effective_on,
-        act: LoanAction::WriteOff,
-    };
-    facts.loan_ledger_and_product(&event, 0).1
+    facts.product_of_loan(case.loan_id)
 }
 
 /// Returns the customer that owns an account: the upper half of its id, or the id itself if it is short.

@@ -106,8 +106,12 @@ impl CommandFacts for GatewayFacts<'_> {
         if let Some(details) = self.loans.get(&order.id) {
             return (details.ledger, details.product.parse().unwrap_or(named_product));
         }
-        let product_entry = (named_product != 0).then(|| self.directory.product(named_product)).flatten();
-        (product_entry.map_or(0, |product| product.ledger), named_product)
+        (self.ledger_of_product(named_product), named_product)
+    }
+
+    fn ledger_of_product(&self, product_id: ProductId) -> u32 {
+        let product = (product_id != 0).then(|| self.directory.product(product_id)).flatten();
+        product.map_or(0, |product| product.ledger)
     }
 
     fn moved_by(&self, order: &LoanOrder) -> Amount {

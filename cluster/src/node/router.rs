@@ -4,6 +4,7 @@
 mod closed_payees;
 mod directory;
 mod directory_leader;
+mod directory_requests;
 pub(crate) mod gather;
 mod id_backfill;
 mod id_claims;
@@ -11,28 +12,27 @@ mod id_homes;
 mod peers;
 mod quota_rounds;
 mod read_authorisation;
+mod replica_reads;
 mod sites;
 mod unique_ids;
 
-use super::access::{with_caller, with_requester};
+use super::access::with_caller;
 use super::clocks::Clocks;
 use super::last_hour::RecentActivity;
 use super::payer_texts::TextStore;
 use super::plan::Plan;
 use super::standby::state::SiteState;
 use crate::clock::ProposalClock;
-use crate::compat_0_2_0_3::decode_directory_rejection;
-use crate::directory::{Directory, DirectoryChange, DirectoryMachine};
+use crate::directory::{Directory, DirectoryMachine};
 use crate::error::ServeError;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest};
 use crate::shard::caller::Caller;
 use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
-use bytes::{Buf, BufMut, Bytes, BytesMut};
-use fen_api::wire;
-use fen_net::{Incarnation, Links, NodeId, StreamKind};
-use fen_raft::{GroupError, GroupId, ReplicationGroup, StateMachine};
+use bytes::{BufMut, Bytes, BytesMut};
+use fen_net::{Links, NodeId, StreamKind};
+use fen_raft::{GroupId, ReplicationGroup};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use std::collections::{BTreeSet, HashMap};
@@ -44,10 +44,6 @@ use tracing::Instrument as _;
 
 /// The delay between attempts while there is no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(5);
-/// A replica that synchronised with the leader within this time serves stale reads immediately.
-const SYNC_TTL: Duration = Duration::from_secs(1);
-/// Timeout for a replica to synchronise with the leader.
-const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long to wait for leadership to move to a replica with free disk space, if enough replicas have some.
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Timeout for a request to a peer, after which another one is tried.
@@ -90,20 +86,6 @@ pub struct RoutedResponse {
     pub bytes: Bytes,
     /// The shard's leader.
     pub leader: NodeId,
-}
-
-/// Waits until this replica has applied the leader's index, given the response to [`PeerRequest::ReadIndex`].
-async fn catch_up<M: StateMachine>(
-    group: &ReplicationGroup<M>,
-    response: &[u8],
-    timeout: Duration,
-) -> Result<(), ServeError> {
-    let index = <[u8; 8]>::try_from(response).map_or(u64::MAX, u64::from_le_bytes);
-    let is_caught_up = |status: &fen_raft::GroupStatus| {
-        index == 0 || status.applied.is_some_and(|position| position.index >= index)
-    };
-    group.wait_for(timeout, is_caught_up).await?;
-    Ok(())
 }
 
 impl Router {
@@ -181,33 +163,6 @@ impl Router {
         tokio::time::timeout_at(deadline, waiting).await.is_ok_and(|result| result.is_ok())
     }
 
-    /// Performs a linearizable read of the cluster directory.
-    pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
-        let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
-        let group = self.directory_group().ok_or_else(|| {
-            ServeError::Unavailable("the cluster directory is not running on this node".to_owned())
-        })?;
-        catch_up(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
-        Ok(self.directory())
-    }
-
-    /// Waits until this node's replica of a group has applied everything that the leader has committed by
-    /// now.
-    pub(crate) async fn await_local_replica(
-        &self,
-        group: GroupId,
-        timeout: Duration,
-    ) -> Result<(), ServeError> {
-        let deadline = Instant::now() + timeout;
-        if group == GroupId::DIRECTORY {
-            return self.latest_directory(deadline).await.map(drop);
-        }
-        let proposer =
-            self.proposer(group).ok_or_else(|| ServeError::Unavailable("it is not open yet".to_owned()))?;
-        let response = self.request(group, &PeerRequest::ReadIndex, deadline).await?;
-        catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
-    }
-
     /// Stops serving a shard on this node. Its log and ledger files stay on disk.
     pub fn remove(&self, group: GroupId) -> Option<Proposer> {
         self.proposers.write().unwrap_or_else(PoisonError::into_inner).remove(&group)
@@ -249,113 +204,6 @@ impl Router {
         if let Some(directory) = directory {
             directory.stop().await;
         }
-    }
-
-    /// Submits a change to the directory leader, on whichever node it is.
-    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
-        let request = PeerRequest::Change(with_requester(change, &self.directory()).encode());
-        let reason = self.request_directory(&request, deadline).await?;
-        rejection_to_result(&reason)
-    }
-
-    /// Sends a request to the directory leader, on whichever node it is.
-    pub(crate) fn request_directory<'a>(
-        &'a self,
-        request: &'a PeerRequest,
-        deadline: Instant,
-    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
-        let span = traces::group_span(GroupId::DIRECTORY);
-        self.request_directory_with_retry(request, deadline).instrument(span).boxed()
-    }
-
-    async fn request_directory_with_retry(
-        &self,
-        request: &PeerRequest,
-        deadline: Instant,
-    ) -> Result<Bytes, ServeError> {
-        let mut attempt = 0_usize;
-        loop {
-            let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {
-                Err(GroupError::NotLeader { leader: Some((node, peer)) }) if node != self.node => {
-                    match self.forward_to_directory(node, &peer.address, request).await {
-                        Ok(response) => return Ok(response),
-                        Err(error) => error,
-                    }
-                }
-                Ok(response) => return Ok(response),
-                Err(error) => error.into(),
-            };
-            if let ServeError::Rejected(_)
-            | ServeError::Forbidden(_)
-            | ServeError::NeedsApproval(_)
-            | ServeError::AwaitingApproval { .. }
-            | ServeError::DiskFull(_) = error
-            {
-                return Err(error);
-            }
-            if let Some(rejected) = self.quorum_rejection(GroupId::DIRECTORY) {
-                return Err(rejected);
-            }
-            if Instant::now() + RETRY_DELAY >= deadline {
-                return Err(match error {
-                    ServeError::NotLeader(_) => {
-                        ServeError::Unavailable("the cluster directory has no leader".to_owned())
-                    }
-                    ServeError::Busy
-                    | ServeError::DiskFull(_)
-                    | ServeError::Rejected(_)
-                    | ServeError::Forbidden(_)
-                    | ServeError::NeedsApproval(_)
-                    | ServeError::AwaitingApproval { .. }
-                    | ServeError::ShardUnavailable { .. }
-                    | ServeError::Unavailable(_) => error,
-                });
-            }
-            tokio::time::sleep(RETRY_DELAY).await;
-        }
-    }
-
-    /// Fetches the version information of a node that is in the cluster or about to join.
-    pub(crate) async fn release_of(
-        &self,
-        node: NodeId,
-        address: &str,
-    ) -> Result<wire::NodeRelease, ServeError> {
-        let response = if node == self.node {
-            self.serve_directory(PeerRequest::Release).await?
-        } else {
-            let link = self.links.link(node, address, StreamKind::Forward);
-            let result =
-                fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT)
-                    .await;
-            peer_request::decode_response(
-                result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
-            )?
-        };
-        let release: wire::NodeRelease =
-            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
-        self.links
-            .peer_versions()
-            .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
-        Ok(release)
-    }
-
-    /// Fetches the version information of the node at exactly this address, ignoring the cluster directory.
-    pub(crate) async fn release_at(
-        &self,
-        node: NodeId,
-        address: &str,
-    ) -> Result<wire::NodeRelease, ServeError> {
-        if node == self.node {
-            return self.release_of(node, address).await;
-        }
-        let link = self.links.link_to_address(node, address, StreamKind::Forward);
-        let result =
-            fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
-        let response = peer_request::decode_response(
-            result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
-        )?;
-        peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
     /// Returns the id of a node's data directory, if the node was seen recently.
@@ -449,87 +297,6 @@ impl Router {
         }
     }
 
-    /// Reads from any replica of a shard, trying this node first. Returns the response and an upper bound on
-    /// its staleness in milliseconds.
-    pub async fn stale_read(
-        &self,
-        group: GroupId,
-        request: &ShardQuestion,
-        deadline: Instant,
-    ) -> Result<(Bytes, u64), ServeError> {
-        let request = PeerRequest::StaleRead(request.clone());
-        let mut attempt = 0_usize;
-        loop {
-            let target = self.next_replica(group, &mut attempt);
-            let pending = tokio::time::timeout_at(deadline, self.request_node(target, group, &request));
-            let error = match pending.await {
-                Ok(Ok(mut response)) if response.len() >= 8 => {
-                    let age = response.get_u64_le();
-                    return Ok((response, age));
-                }
-                Ok(Ok(_short)) => ServeError::Unavailable("malformed response from a peer".to_owned()),
-                Ok(Err(error)) => error,
-                Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
-            };
-            if matches!(error, ServeError::Busy | ServeError::Rejected(_) | ServeError::Forbidden(_))
-                || Instant::now() + RETRY_DELAY >= deadline
-            {
-                return Err(error.in_shard(group));
-            }
-            tokio::time::sleep(RETRY_DELAY).await;
-        }
-    }
-
-    /// Runs a full-scan query on a follower, so that it does not block payments on the leader. The result
-    /// includes every write acknowledged before the request. Falls back to the leader if no follower responds
-    /// in time.
-    pub(crate) async fn read_from_follower(
-        &self,
-        group: GroupId,
-        request: &ShardQuestion,
-        deadline: Instant,
-    ) -> Result<Bytes, ServeError> {
-        if let Some(replica) = self.follower(group) {
-            let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
-            let request = PeerRequest::FollowerRead(request.clone());
-            let pending = self.request_node_within(replica, group, &request, timeout);
-            if let Ok(Ok(response)) = tokio::time::timeout(timeout, pending).await {
-                return Ok(response);
-            }
-        }
-        Ok(self.request(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
-    }
-
-    /// Picks a follower of a shard: this node, or else the one with the least lag.
-    fn follower(&self, group: GroupId) -> Option<NodeId> {
-        let status = self.proposer(group)?.group().status();
-        if !status.is_leader {
-            return status.leader.map(|_leader| self.node);
-        }
-        let responsive = status.lag.iter().filter(|(replica, _)| !status.unacknowledged.contains(replica));
-        responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
-    }
-
-    /// Queries one specific replica's local state, waiting until the deadline.
-    pub(crate) async fn query_replica(
-        &self,
-        replica: NodeId,
-        group: GroupId,
-        request: &ShardQuestion,
-        deadline: Instant,
-    ) -> Result<Bytes, ServeError> {
-        let request = PeerRequest::StaleRead(request.clone());
-        let timeout = deadline.saturating_duration_since(Instant::now());
-        let pending = self.request_node_within(replica, group, &request, timeout);
-        let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: the request timed out"));
-        let mut response = tokio::time::timeout_at(deadline, pending).await.map_err(timeout_error)??;
-        if response.len() < 8 {
-            return Err(ServeError::Unavailable(format!("{replica}: malformed response")));
-        }
-        response.advance(8);
-        Ok(response)
-    }
-
     /// Returns whether a node is reachable and reports that it hosts the shard.
     pub(crate) async fn hosts_shard(&self, node: NodeId, group: GroupId) -> bool {
         self.request_node(node, group, &PeerRequest::HostsShard).await.is_ok()
@@ -566,46 +333,6 @@ impl Router {
         with_age.put_u64_le(age);
         with_age.put_slice(&response);
         Ok(with_age.freeze())
-    }
-
-    /// Returns an instant and a duration such that this replica has every write acknowledged that long before
-    /// the instant. Synchronises with the leader unless it did so recently. Without a leader, it uses the
-    /// last synchronisation or else the ledger's latest timestamp.
-    async fn last_synced(
-        &self,
-        group: GroupId,
-        proposer: &Proposer,
-    ) -> Result<(Instant, Duration), ServeError> {
-        let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
-        if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < SYNC_TTL) {
-            return Ok((synced_at, Duration::ZERO));
-        }
-        let started = Instant::now();
-        match self.catch_up(group, proposer).await {
-            Ok(()) => {
-                self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
-                Ok((started, Duration::ZERO))
-            }
-            Err(_no_leader) => {
-                if let Some(synced_at) = cached() {
-                    return Ok((synced_at, Duration::ZERO));
-                }
-                // Timestamps increase along the log, so every write acknowledged before the latest one is
-                // present.
-                let timestamp =
-                    proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
-                Ok((
-                    Instant::now(),
-                    Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp)),
-                ))
-            }
-        }
-    }
-
-    /// Waits until this replica has caught up with the leader's current state.
-    async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeError> {
-        let response = self.request(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
-        catch_up(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
     }
 
     /// Returns whether a quorum of a shard's replicas remains once those with full disks are excluded.
@@ -705,11 +432,4 @@ impl Router {
             Err(error) => Err(ServeError::Unavailable(error.to_string())),
         }
     }
-}
-
-fn rejection_to_result(reason: &Bytes) -> Result<(), ServeError> {
-    if reason.is_empty() {
-        return Ok(());
-    }
-    Err(decode_directory_rejection(String::from_utf8_lossy(reason).into_owned()))
 }

@@ -34,7 +34,7 @@ use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanId, LoanOrder};
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
 use fen_book::purpose::rule::SpendingRule;
@@ -444,22 +444,28 @@ fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
 
 impl CommandFacts for ShardLedger {
     fn loan_ledger_and_product(&self, order: &LoanOrder, specified_product: ProductId) -> LedgerAndProduct {
+        if specified_product != 0 {
+            return (self.ledger_of_product(specified_product), specified_product);
+        }
         let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
-        let product = if specified_product == 0 {
-            let event = || order.act.event().and_then(|event| loans.order(event, accounts));
-            let id = if order.loan_id == 0 {
-                event().map_or(0, |(event, _)| event.loan_id)
-            } else {
-                order.loan_id
-            };
-            // Collections also apply to takings loans, which are not in the loan register.
-            let of_case = || self.shard.book().collections().case(id).map(|case| case.product_id);
-            loans.loan(id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case)
-        } else {
-            Some(specified_product)
-        };
-        let existing = product.and_then(|product| loans.product(product));
-        existing.map_or((0, specified_product), |product| (product.ledger.get(), product.id))
+        let event = || order.act.event().and_then(|event| loans.order(event, accounts));
+        let loan_id =
+            if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
+        let product_id = self.product_of_loan(loan_id);
+        (self.ledger_of_product(product_id), product_id)
+    }
+
+    fn ledger_of_product(&self, product_id: ProductId) -> u32 {
+        self.shard.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
+    }
+
+    fn product_of_loan(&self, loan_id: LoanId) -> ProductId {
+        let (loans, accounts) = (self.shard.book().loans(), self.shard.book().accounts());
+        // Collections also apply to takings loans, which are not in the loan register.
+        let of_case = || self.shard.book().collections().case(loan_id).map(|case| case.product_id);
+        let product_id =
+            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
+        product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
     }
 
     fn moved_by(&self, order: &LoanOrder) -> Amount {

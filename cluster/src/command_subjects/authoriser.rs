@@ -1,0 +1,302 @@
+//! Checks each event of a command against a principal's permissions, scopes and limits.
+
+use super::agreements::{
+    agreement_operation, contingent_loan, deferred_transfer, leaves_customer, ledger_of_agreement,
+    product_of_agreement, product_of_case, receivable_amount,
+};
+use super::facts::CommandFacts;
+use super::moved::{
+    EarlierReservations, amount_of_order, legacy_transfer_amount, moved_by_end, opening_balance,
+};
+use super::moved_sums::MovedSums;
+use super::{classify_loan_event, held_funds, records, records_operation};
+use fen_access::check::{
+    ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, combine_results,
+};
+use fen_access::day_sums::SumKind;
+use fen_access::{Operation, Principal, Rejection};
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::command::kind;
+use fen_book::loan::order::LoanOrder;
+use fen_book::loan::product::Product;
+use fen_book::{
+    Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LimitChange, Transfer,
+    TransferFlags,
+};
+
+/// Returns whether an account can be overdrawn without limit.
+fn has_no_limit(account: &Account) -> bool {
+    !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+}
+
+/// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
+#[derive(Clone, Copy)]
+pub(crate) struct CommandAuthoriser<'a> {
+    pub(crate) holders: &'a PermissionTable,
+    pub(crate) principal: Option<&'a Principal>,
+    pub(crate) approval: ApprovalRole,
+    pub(crate) facts: &'a dyn CommandFacts,
+    /// The behaviour version that selects the rules.
+    pub(crate) behaviour: Behaviour,
+}
+
+impl<'a> CommandAuthoriser<'a> {
+    fn uses_current_rules(&self) -> bool {
+        self.behaviour.authorises_all_money_movements()
+    }
+
+    fn authorise(
+        &self,
+        operation: Operation,
+        events: impl Iterator<Item = EventAttributes>,
+    ) -> Result<(), Rejection> {
+        self.holders.authorize(self.principal, self.approval, operation, events)
+    }
+
+    fn sums(&self, kind: SumKind) -> MovedSums<'a> {
+        let has_daily_limit = |principal: &&Principal| {
+            self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
+        };
+        let principal = self.principal.filter(has_daily_limit).filter(|_| self.uses_current_rules());
+        MovedSums::new(self.facts, principal, kind)
+    }
+
+    /// Checks that the principal may submit all these records. Any other kind is treated as transfers.
+    pub(crate) fn check_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), Rejection> {
+        let operation = records_operation(record_kind);
+        match record_kind {
+            kind::CREATE_ACCOUNTS => {
+                let in_ledger = |account: Account| EventAttributes {
+                    ledger: account.ledger.get(),
+                    ..EventAttributes::default()
+                };
+                self.authorise(operation, records::<Account>(bytes).map(in_ledger))?;
+                let unlimited = records::<Account>(bytes)
+                    .filter(|account| self.uses_current_rules() && has_no_limit(account));
+                self.check_limits(unlimited.map(in_ledger))
+            }
+            kind::OPEN_ACCOUNTS => self.check_openings(bytes),
+            kind::SET_LIMITS => {
+                let touched = |change: LimitChange| EventAttributes {
+                    ledger: if self.uses_current_rules() {
+                        self.facts.ledger_of(change.account_id).get()
+                    } else {
+                        0
+                    },
+                    amount: change.limit.get(),
+                    ..EventAttributes::default()
+                };
+                self.authorise(operation, records::<LimitChange>(bytes).map(touched))
+            }
+            kind::END_CHAINS => {
+                let mut sums = self.sums(SumKind::Paid);
+                let mut touched = Vec::new();
+                for end in records::<ChainEnd>(bytes).filter(|_| self.uses_current_rules()) {
+                    let members = moved_by_end(&end, self.facts);
+                    let count = members.len();
+                    for (index, member) in (1..).zip(members) {
+                        touched.push(sums.add_moved(&member, index < count));
+                    }
+                }
+                self.authorise(operation, touched.into_iter())
+            }
+            _transfers => self.check_transfers(operation, bytes),
+        }
+    }
+
+    /// Checks that the principal may set these limits, if there are any.
+    fn check_limits(&self, limits: impl Iterator<Item = EventAttributes>) -> Result<(), Rejection> {
+        let mut limits = limits.peekable();
+        if limits.peek().is_none() { Ok(()) } else { self.authorise(Operation::SetLimits, limits) }
+    }
+
+    fn check_openings(&self, bytes: &[u8]) -> Result<(), Rejection> {
+        let openings = || records::<AccountOpening>(bytes);
+        let touched_by = |opening: &AccountOpening, amount: u128| EventAttributes {
+            ledger: opening.account.ledger.get(),
+            amount,
+            ..EventAttributes::default()
+        };
+        if !self.uses_current_rules() {
+            let all = openings().map(|opening| touched_by(&opening, opening_balance(&opening)));
+            self.authorise(Operation::CreateAccounts, all)?;
+            let limited = openings().filter(|opening| !opening.limit.is_zero());
+            return self.check_limits(limited.map(|opening| touched_by(&opening, opening_balance(&opening))));
+        }
+        self.authorise(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
+        if openings().any(|opening| opening.has_balance()) {
+            // An opening balance counts as a payment from its contra account.
+            let mut sums = self.sums(SumKind::Paid);
+            let paid = openings().map(|opening| {
+                let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
+                sums.add(opening.account.ledger.get(), opening_balance(&opening), is_linked)
+            });
+            self.authorise(Operation::CreateTransfers, paid)?;
+        }
+        let limited = openings().filter(|opening| !opening.limit.is_zero() || has_no_limit(&opening.account));
+        self.check_limits(limited.map(|opening| touched_by(&opening, opening.limit.get())))
+    }
+
+    fn check_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), Rejection> {
+        if !self.uses_current_rules() {
+            let touched = |event: Transfer| EventAttributes {
+                ledger: event.ledger.get(),
+                amount: legacy_transfer_amount(&event),
+                ..EventAttributes::default()
+            };
+            return self.authorise(operation, records::<Transfer>(bytes).map(touched));
+        }
+        let (mut sums, mut earlier) = (self.sums(SumKind::Paid), EarlierReservations::default());
+        let touched = |event: Transfer| {
+            let moved = earlier.moved_by(&event, self.facts);
+            sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
+        };
+        let payments = self.authorise(operation, records::<Transfer>(bytes).map(touched));
+        combine_results([self.check_vouchers(bytes), payments].into_iter())?;
+        self.check_held_funds(operation, || {
+            held_funds::taken_by_transfers(
+                || records::<Transfer>(bytes),
+                |account| self.facts.unheld_funds(account),
+            )
+        })
+    }
+
+    /// Checks that the principal may post the journal vouchers among these transfers, if there are any.
+    fn check_vouchers(&self, bytes: &[u8]) -> Result<(), Rejection> {
+        let in_ledger =
+            |leg: Transfer| EventAttributes { ledger: leg.ledger.get(), ..EventAttributes::default() };
+        let mut legs =
+            records::<Transfer>(bytes).filter(fen_book::voucher::is_voucher).map(in_ledger).peekable();
+        let has_vouchers = self.behaviour.requires_voucher_approval() && legs.peek().is_some();
+        if has_vouchers { self.authorise(Operation::PostVoucher, legs) } else { Ok(()) }
+    }
+
+    /// Requires approval if a reversal takes held funds. `account` finds the account that it takes them from.
+    fn check_held_funds(
+        &self,
+        operation: Operation,
+        account: impl FnOnce() -> Option<AccountId>,
+    ) -> Result<(), Rejection> {
+        if self.approval == ApprovalRole::Checker || !self.behaviour.requires_approval_to_reverse_held_funds()
+        {
+            return Ok(());
+        }
+        account().map_or(Ok(()), |account| {
+            let reason = format!("the reversal takes funds that are held on account {account}");
+            Err(Rejection::NeedsApproval { operation, reason })
+        })
+    }
+
+    /// Checks that the principal may submit all these loan events.
+    pub(crate) fn check_loan_events(&self, events: &[LoanOrder]) -> Result<(), Rejection> {
+        if !self.uses_current_rules() {
+            return self.check_loan_events_legacy(events);
+        }
+        let (mut paid, mut lent) = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
+        combine_results(events.iter().map(|order| {
+            let (operation, product_id, _) = classify_loan_event(&order.act);
+            let sums = if SumKind::of(operation) == SumKind::Lent { &mut lent } else { &mut paid };
+            // Evaluated lazily, only if there is a scope to check.
+            let touched = std::iter::once_with(|| {
+                let (ledger, product) = self.facts.loan_ledger_and_product(order, product_id);
+                EventAttributes {
+                    product,
+                    ..sums.add(ledger, amount_of_order(order, self.facts).get(), false)
+                }
+            });
+            self.authorise(operation, touched)
+        }))?;
+        self.check_held_funds(Operation::Reverse, || {
+            let debits = events.iter().filter_map(|order| self.facts.reversed_payout(order));
+            held_funds::taken_by(debits, |account| self.facts.unheld_funds(account))
+        })
+    }
+
+    /// Applies the original rules, in which repayments and reversals count as zero.
+    fn check_loan_events_legacy(&self, events: &[LoanOrder]) -> Result<(), Rejection> {
+        combine_results(events.iter().map(|order| {
+            let (operation, product_id, amount) = classify_loan_event(&order.act);
+            let counts = !matches!(
+                operation,
+                Operation::Repay | Operation::Prepay | Operation::Recover | Operation::Reverse
+            );
+            let amount = if counts { amount.get() } else { 0 };
+            let touched = std::iter::once_with(|| self.facts.loan_ledger_and_product(order, product_id))
+                .flat_map(|ledger_and_product| {
+                    let (ledger, product) = ledger_and_product;
+                    let by_name = if product_id == 0 { 0 } else { ledger };
+                    let by_name = EventAttributes {
+                        ledger: by_name,
+                        product: product_id,
+                        amount,
+                        ..EventAttributes::default()
+                    };
+                    [by_name, EventAttributes { ledger, product, ..EventAttributes::default() }]
+                });
+            self.authorise(operation, touched)
+        }))
+    }
+
+    /// Checks that the principal may submit all these account agreements.
+    pub(crate) fn check_agreements(&self, events: &[AgreementOrder]) -> Result<(), Rejection> {
+        let mut sums = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
+        combine_results(events.iter().map(|order| {
+            let mut operation = agreement_operation(&order.act);
+            if !self.uses_current_rules() {
+                let amount = receivable_amount(&order.act).map(Amount::get);
+                let amount = amount.map(|amount| EventAttributes { amount, ..EventAttributes::default() });
+                self.authorise(operation, amount.into_iter())?;
+                return contingent_loan(&order.act, 0)
+                    .map_or(Ok(()), |touched| self.authorise(Operation::OpenLine, std::iter::once(touched)));
+            }
+            if let AgreementAction::SetCustomer(record) = &order.act
+                && self.facts.relaxes_restrictions(order.account_id, record)
+            {
+                operation = Operation::LiftCustomer;
+            }
+            if let AgreementAction::SetRule(rule) = &order.act
+                && self.behaviour.requires_approval_to_relax_rules()
+                && self.facts.relaxes_rule(order.account_id, rule)
+            {
+                operation = Operation::EndRule;
+            }
+            let ledger = ledger_of_agreement(order, self.facts);
+            let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };
+            let touched = sums.add(ledger, order.act.limit_amount(), false);
+            let product =
+                product_of_agreement(&order.act).unwrap_or_else(|| product_of_case(order, self.facts));
+            let touched = EventAttributes { product, ..touched };
+            self.authorise(operation, std::iter::once(touched))?;
+            if let AgreementAction::SetCustomer(record) = &order.act {
+                // A customer's status applies to all currencies, but each limit applies to one.
+                let limits = self.facts.limits_changed(order.account_id, record).into_iter();
+                let limits = limits
+                    .map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
+                self.authorise(operation, limits)?;
+            }
+            if let Some((operation, to)) = deferred_transfer(&order.act)
+                && leaves_customer(order.account_id, to)
+            {
+                let unbounded = EventAttributes {
+                    ledger,
+                    amount: u128::MAX,
+                    daily_total: u128::MAX,
+                    ..EventAttributes::default()
+                };
+                self.authorise(operation, std::iter::once(unbounded))?;
+            }
+            contingent_loan(&order.act, ledger)
+                .map_or(Ok(()), |touched| self.authorise(Operation::OpenLine, std::iter::once(touched)))
+        }))
+    }
+
+    /// Checks that the principal may activate a product version.
+    pub(crate) fn check_product(&self, product: &Product) -> Result<(), Rejection> {
+        let touched = EventAttributes {
+            ledger: product.ledger.get(),
+            product: product.id,
+            ..EventAttributes::default()
+        };
+        self.authorise(Operation::PutProduct, std::iter::once(touched))
+    }
+}

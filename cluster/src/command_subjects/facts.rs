@@ -1,0 +1,120 @@
+//! The details of a command that only the ledger knows, and the form in which a shard reports them to a
+//! gateway.
+
+use fen_access::Principal;
+use fen_access::day_sums::SumKind;
+use fen_book::customer::CustomerRecord;
+use fen_book::loan::order::{LoanId, LoanOrder};
+use fen_book::loan::product::ProductId;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::{AccountId, Amount, LedgerCode, TransferId};
+use serde::{Deserialize, Serialize};
+
+/// A ledger code and a product id, each zero if unknown.
+pub(crate) type LedgerAndProduct = (u32, ProductId);
+
+/// Details of a command's subjects that only the ledger knows. A gateway knows few of them.
+pub(crate) trait CommandFacts {
+    /// Returns the currency and product of a loan event, from the event itself or from its loan.
+    fn loan_ledger_and_product(&self, order: &LoanOrder, product_id: ProductId) -> LedgerAndProduct;
+
+    /// Returns the currency of a loan product, or zero if the product is unknown.
+    fn ledger_of_product(&self, product_id: ProductId) -> u32;
+
+    /// Returns the product of a loan, or zero if the loan is unknown.
+    fn product_of_loan(&self, _loan_id: LoanId) -> ProductId {
+        0
+    }
+
+    /// Returns the amount of a loan event whose amount the ledger determines.
+    fn moved_by(&self, _order: &LoanOrder) -> Amount {
+        Amount::ZERO
+    }
+
+    /// Returns the currency of an account.
+    fn ledger_of(&self, _account: AccountId) -> LedgerCode {
+        LedgerCode::default()
+    }
+
+    /// Returns the currency and amount of an open reservation.
+    fn reservation(&self, _pending: TransferId) -> (LedgerCode, Amount) {
+        (LedgerCode::default(), Amount::ZERO)
+    }
+
+    /// Returns the total per currency of all reservations created in the same chain as `pending`.
+    fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
+        vec![self.reservation(pending)]
+    }
+
+    /// Returns the currencies of a customer's current and new limits, if the limits would change.
+    fn limits_changed(&self, _account: AccountId, _record: &CustomerRecord) -> Vec<LedgerCode> {
+        Vec::new()
+    }
+
+    /// Returns whether the record relaxes the customer's restrictions, other than through limits that a
+    /// teller may set.
+    fn relaxes_restrictions(&self, _account: AccountId, _record: &CustomerRecord) -> bool {
+        false
+    }
+
+    /// Returns whether the rule allows a payment that the account's current spending rule forbids.
+    fn relaxes_rule(&self, _account: AccountId, _rule: &SpendingRule) -> bool {
+        false
+    }
+
+    /// Returns how much can be debited from an account without taking held funds, or `None` if it has no holds.
+    fn unheld_funds(&self, _account: AccountId) -> Option<u128> {
+        None
+    }
+
+    /// Returns the account and amount that a loan event debits by reversing a payment to the borrower.
+    fn reversed_payout(&self, _order: &LoanOrder) -> Option<(AccountId, Amount)> {
+        None
+    }
+
+    /// Returns the amount that a user has moved today.
+    fn moved_today(&self, _principal: &Principal, _ledger: u32, _kind: SumKind) -> u128 {
+        0
+    }
+}
+
+/// The details of a loan event that only the ledger knows, as a shard reports them to a gateway. Numbers that
+/// can be large are encoded as strings.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct OrderDetails {
+    /// Zero if this shard does not hold the loan.
+    pub(crate) ledger: u32,
+    pub(crate) product: String,
+    pub(crate) amount: String,
+}
+
+/// The amounts held by an open reservation, each with its currency, as a shard reports them to a gateway.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct ReservationDetails {
+    alone: (u32, String),
+    /// The totals of all reservations created in the same chain.
+    in_chain: Vec<(u32, String)>,
+}
+
+impl ReservationDetails {
+    /// Looks up a reservation, or returns `None` if it is not open in this ledger.
+    pub(crate) fn of(pending: TransferId, facts: &dyn CommandFacts) -> Option<Self> {
+        let to_wire = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
+        let alone =
+            Some(facts.reservation(pending)).filter(|(ledger, _)| *ledger != LedgerCode::default())?;
+        let in_chain = facts.reserved_with(pending).into_iter().map(to_wire).collect();
+        Some(Self { alone: to_wire(alone), in_chain })
+    }
+
+    fn from_wire((ledger, amount): &(u32, String)) -> (LedgerCode, Amount) {
+        (LedgerCode::new(*ledger), amount.parse().map_or(Amount::ZERO, Amount::new))
+    }
+
+    pub(crate) fn alone(&self) -> (LedgerCode, Amount) {
+        Self::from_wire(&self.alone)
+    }
+
+    pub(crate) fn in_chain(&self) -> Vec<(LedgerCode, Amount)> {
+        self.in_chain.iter().map(Self::from_wire).collect()
+    }
+}

@@ -1,0 +1,179 @@
+//! Calculates the amount that each event of a command moves.
+//!
+//! All customer or bank money that a user moves counts towards limits: payments, reservations, posts of
+//! reservations made by any user, opening balances, repayments, loans and reversals. A rescheduled loan counts
+//! with the amount owed. Without [`fen_book::Behaviour::authorises_all_money_movements`], a shard's log applies
+//! fewer rules.
+
+use super::agreements::{agreement_operation, ledger_of_agreement};
+use super::facts::CommandFacts;
+use super::{classify_loan_event, records};
+use fen_access::day_sums::SumKind;
+use fen_book::agreement::command::AgreementOrder;
+use fen_book::command::kind;
+use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
+use fen_book::{AccountOpening, Amount, ChainEnd, LedgerCode, Transfer, TransferFlags, TransferId};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The flags that post or void a reservation.
+const POST_OR_VOID: TransferFlags =
+    TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
+
+/// The amount that one event moves: its currency, the daily total that it counts towards, and the amount.
+pub(crate) type MovedAmount = (u32, SumKind, u128);
+
+/// The amount that a transfer moves.
+pub(super) struct MovedByTransfer {
+    pub(super) ledger: LedgerCode,
+    pub(super) amount: u128,
+    pub(super) kind: SumKind,
+    /// Whether the amount counts towards the daily total here. A post of a reservation that only its shard
+    /// knows is counted by that shard.
+    pub(super) is_counted: bool,
+    /// Whether the transfer posts a reservation of the same command, which was already authorised as the same
+    /// payment.
+    pub(super) is_already_authorised: bool,
+}
+
+/// Reservations created by earlier events of the same command, which are not yet in any book.
+#[derive(Default)]
+pub(super) struct EarlierReservations(BTreeMap<TransferId, (LedgerCode, Amount)>);
+
+impl EarlierReservations {
+    /// Returns the amount that the next transfer moves. A post moves its specified amount or the entire
+    /// reservation; a void moves nothing.
+    pub(super) fn moved_by(&mut self, transfer: &Transfer, facts: &dyn CommandFacts) -> MovedByTransfer {
+        if !transfer.flags.intersects(POST_OR_VOID) {
+            let reserves = transfer.flags.contains(TransferFlags::PENDING);
+            if reserves {
+                self.0.insert(transfer.id, (transfer.ledger, transfer.amount));
+            }
+            return MovedByTransfer {
+                ledger: transfer.ledger,
+                amount: transfer.amount.get(),
+                kind: if reserves { SumKind::Reserved } else { SumKind::Paid },
+                is_counted: true,
+                is_already_authorised: false,
+            };
+        }
+        let stored = facts.reservation(transfer.pending_id);
+        let earlier = self.0.get(&transfer.pending_id).filter(|_| stored.0 == LedgerCode::default());
+        let (reserved_ledger, reserved) = earlier.copied().unwrap_or(stored);
+        let posts = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+        let amount = if transfer.amount.is_max() { reserved } else { transfer.amount };
+        MovedByTransfer {
+            ledger: if transfer.ledger == LedgerCode::default() { reserved_ledger } else { transfer.ledger },
+            amount: if posts { amount.get() } else { 0 },
+            kind: SumKind::Posted,
+            is_counted: reserved_ledger != LedgerCode::default(),
+            is_already_authorised: earlier.is_some(),
+        }
+    }
+}
+
+/// Returns the ids of the reservations that packed records post.
+pub(crate) fn posted_by_records(record_kind: u16, bytes: &[u8]) -> BTreeSet<TransferId> {
+    let posts = |flags: TransferFlags| flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+    match record_kind {
+        kind::END_CHAINS => {
+            let ends = records::<ChainEnd>(bytes).filter(|end| posts(end.flags));
+            ends.map(|end| end.pending_id).collect()
+        }
+        kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
+            let ends = records::<Transfer>(bytes).filter(|transfer| posts(transfer.flags));
+            ends.map(|end| end.pending_id).collect()
+        }
+        _posts_none => BTreeSet::new(),
+    }
+}
+
+/// Returns a transfer's amount under the original rules, in which posting or voiding a reservation moves
+/// nothing.
+pub(super) fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
+    if transfer.flags.intersects(POST_OR_VOID) { 0 } else { transfer.amount.get() }
+}
+
+/// Returns the amounts moved by posting or voiding a chain of reservations, per member.
+pub(super) fn moved_by_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer> {
+    let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
+    let moved = |(ledger, amount): (LedgerCode, Amount)| {
+        let amount = if posts { amount.get() } else { 0 };
+        MovedByTransfer {
+            ledger,
+            amount,
+            kind: SumKind::Posted,
+            is_counted: true,
+            is_already_authorised: false,
+        }
+    };
+    facts.reserved_with(end.pending_id).into_iter().map(moved).collect()
+}
+
+pub(super) fn opening_balance(opening: &AccountOpening) -> u128 {
+    opening.opening_debit.get().max(opening.opening_credit.get())
+}
+
+/// Returns the amount of a loan event: the one that it specifies, or else the one that the ledger determines.
+pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Amount {
+    match order.act.amount() {
+        Some(amount) if amount != DUE => amount,
+        Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
+            facts.moved_by(order)
+        }
+        None if matches!(order.act, LoanAction::Reschedule(_)) => facts.moved_by(order),
+        Some(_) | None => Amount::ZERO,
+    }
+}
+
+/// Returns the amount that each packed record moves, in order. For chain posts and voids, see
+/// [`moved_by_ends`].
+pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+    match record_kind {
+        kind::OPEN_ACCOUNTS => {
+            let openings = records::<AccountOpening>(bytes);
+            openings
+                .map(|opening| (opening.account.ledger.get(), SumKind::Paid, opening_balance(&opening)))
+                .collect()
+        }
+        kind::CREATE_ACCOUNTS | kind::SET_LIMITS | kind::END_CHAINS => Vec::new(),
+        _transfers => {
+            let mut earlier = EarlierReservations::default();
+            let moved = |event: Transfer| {
+                let MovedByTransfer { ledger, amount, kind, is_counted, .. } =
+                    earlier.moved_by(&event, facts);
+                (ledger.get(), kind, if is_counted { amount } else { 0 })
+            };
+            records::<Transfer>(bytes).map(moved).collect()
+        }
+    }
+}
+
+/// Returns the amounts that chain posts and voids move, each with its record index, because a chain can span
+/// several currencies.
+pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usize, MovedAmount)> {
+    let ends = records::<ChainEnd>(bytes).enumerate();
+    let moved = ends.flat_map(|(index, end)| {
+        let members = moved_by_end(&end, facts).into_iter();
+        members.map(move |moved| (index, (moved.ledger.get(), moved.kind, moved.amount)))
+    });
+    moved.collect()
+}
+
+/// Returns the amount that each loan event moves.
+pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+    let moved = |order: &LoanOrder| {
+        let (operation, product_id, _) = classify_loan_event(&order.act);
+        let (ledger, _) = facts.loan_ledger_and_product(order, product_id);
+        (ledger, SumKind::of(operation), amount_of_order(order, facts).get())
+    };
+    orders.iter().map(moved).collect()
+}
+
+/// Returns the amount that each account agreement moves.
+pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
+    let moved = |order: &AgreementOrder| {
+        let kind = SumKind::of(agreement_operation(&order.act));
+        (ledger_of_agreement(order, facts), kind, order.act.limit_amount())
+    };
+    orders.iter().map(moved).collect()
+}

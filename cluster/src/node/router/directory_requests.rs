@@ -1,0 +1,133 @@
+//! Sends requests to the directory leader, retrying until the deadline, and fetches other nodes' versions.
+
+use super::{PEER_TIMEOUT, RETRY_DELAY, Router};
+use crate::compat_0_2_0_3::decode_directory_rejection;
+use crate::directory::DirectoryChange;
+use crate::error::ServeError;
+use crate::node::access::with_requester;
+use crate::peer_request::{self, PeerRequest};
+use crate::traces;
+use bytes::Bytes;
+use fen_api::wire;
+use fen_net::{Incarnation, NodeId, StreamKind};
+use fen_raft::{GroupError, GroupId};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+use tracing::Instrument as _;
+
+impl Router {
+    /// Submits a change to the directory leader, on whichever node it is.
+    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
+        let request = PeerRequest::Change(with_requester(change, &self.directory()).encode());
+        let reason = self.request_directory(&request, deadline).await?;
+        rejection_to_result(&reason)
+    }
+
+    /// Sends a request to the directory leader, on whichever node it is.
+    pub(crate) fn request_directory<'a>(
+        &'a self,
+        request: &'a PeerRequest,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
+        let span = traces::group_span(GroupId::DIRECTORY);
+        self.request_directory_with_retry(request, deadline).instrument(span).boxed()
+    }
+
+    async fn request_directory_with_retry(
+        &self,
+        request: &PeerRequest,
+        deadline: Instant,
+    ) -> Result<Bytes, ServeError> {
+        let mut attempt = 0_usize;
+        loop {
+            let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {
+                Err(GroupError::NotLeader { leader: Some((node, peer)) }) if node != self.node => {
+                    match self.forward_to_directory(node, &peer.address, request).await {
+                        Ok(response) => return Ok(response),
+                        Err(error) => error,
+                    }
+                }
+                Ok(response) => return Ok(response),
+                Err(error) => error.into(),
+            };
+            if let ServeError::Rejected(_)
+            | ServeError::Forbidden(_)
+            | ServeError::NeedsApproval(_)
+            | ServeError::AwaitingApproval { .. }
+            | ServeError::DiskFull(_) = error
+            {
+                return Err(error);
+            }
+            if let Some(rejected) = self.quorum_rejection(GroupId::DIRECTORY) {
+                return Err(rejected);
+            }
+            if Instant::now() + RETRY_DELAY >= deadline {
+                return Err(match error {
+                    ServeError::NotLeader(_) => {
+                        ServeError::Unavailable("the cluster directory has no leader".to_owned())
+                    }
+                    ServeError::Busy
+                    | ServeError::DiskFull(_)
+                    | ServeError::Rejected(_)
+                    | ServeError::Forbidden(_)
+                    | ServeError::NeedsApproval(_)
+                    | ServeError::AwaitingApproval { .. }
+                    | ServeError::ShardUnavailable { .. }
+                    | ServeError::Unavailable(_) => error,
+                });
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Fetches the version information of a node that is in the cluster or about to join.
+    pub(crate) async fn release_of(
+        &self,
+        node: NodeId,
+        address: &str,
+    ) -> Result<wire::NodeRelease, ServeError> {
+        let response = if node == self.node {
+            self.serve_directory(PeerRequest::Release).await?
+        } else {
+            let link = self.links.link(node, address, StreamKind::Forward);
+            let result =
+                fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT)
+                    .await;
+            peer_request::decode_response(
+                result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
+            )?
+        };
+        let release: wire::NodeRelease =
+            peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
+        self.links
+            .peer_versions()
+            .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
+        Ok(release)
+    }
+
+    /// Fetches the version information of the node at exactly this address, ignoring the cluster directory.
+    pub(crate) async fn release_at(
+        &self,
+        node: NodeId,
+        address: &str,
+    ) -> Result<wire::NodeRelease, ServeError> {
+        if node == self.node {
+            return self.release_of(node, address).await;
+        }
+        let link = self.links.link_to_address(node, address, StreamKind::Forward);
+        let result =
+            fen_raft::forward(&link, GroupId::DIRECTORY, PeerRequest::Release.encode(), PEER_TIMEOUT).await;
+        let response = peer_request::decode_response(
+            result.map_err(|error| ServeError::Unavailable(error.to_string()))?,
+        )?;
+        peer_request::decode_message(response).map_err(ServeError::Unavailable)
+    }
+}
+
+fn rejection_to_result(reason: &Bytes) -> Result<(), ServeError> {
+    if reason.is_empty() {
+        return Ok(());
+    }
+    Err(decode_directory_rejection(String::from_utf8_lossy(reason).into_owned()))
+}

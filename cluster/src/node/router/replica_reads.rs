@@ -1,0 +1,183 @@
+//! Reads that any replica can serve: stale reads with a bound on their age, and linearizable reads for which a
+//! follower first catches up with the leader.
+
+use super::{RETRY_DELAY, Router};
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::shard::proposer::Proposer;
+use bytes::{Buf, Bytes};
+use fen_net::NodeId;
+use fen_raft::{GroupId, ReplicationGroup, StateMachine};
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A replica that synchronised with the leader within this time serves stale reads immediately.
+const SYNC_TTL: Duration = Duration::from_secs(1);
+/// Timeout for a replica to synchronise with the leader.
+const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Waits until this replica has applied the leader's index, given the response to [`PeerRequest::ReadIndex`].
+async fn catch_up<M: StateMachine>(
+    group: &ReplicationGroup<M>,
+    response: &[u8],
+    timeout: Duration,
+) -> Result<(), ServeError> {
+    let index = <[u8; 8]>::try_from(response).map_or(u64::MAX, u64::from_le_bytes);
+    let is_caught_up = |status: &fen_raft::GroupStatus| {
+        index == 0 || status.applied.is_some_and(|position| position.index >= index)
+    };
+    group.wait_for(timeout, is_caught_up).await?;
+    Ok(())
+}
+
+impl Router {
+    /// Performs a linearizable read of the cluster directory.
+    pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
+        let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
+        let group = self.directory_group().ok_or_else(|| {
+            ServeError::Unavailable("the cluster directory is not running on this node".to_owned())
+        })?;
+        catch_up(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
+        Ok(self.directory())
+    }
+
+    /// Waits until this node's replica of a group has applied everything that the leader has committed by
+    /// now.
+    pub(crate) async fn await_local_replica(
+        &self,
+        group: GroupId,
+        timeout: Duration,
+    ) -> Result<(), ServeError> {
+        let deadline = Instant::now() + timeout;
+        if group == GroupId::DIRECTORY {
+            return self.latest_directory(deadline).await.map(drop);
+        }
+        let proposer =
+            self.proposer(group).ok_or_else(|| ServeError::Unavailable("it is not open yet".to_owned()))?;
+        let response = self.request(group, &PeerRequest::ReadIndex, deadline).await?;
+        catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
+    }
+
+    /// Reads from any replica of a shard, trying this node first. Returns the response and an upper bound on
+    /// its staleness in milliseconds.
+    pub async fn stale_read(
+        &self,
+        group: GroupId,
+        request: &ShardQuestion,
+        deadline: Instant,
+    ) -> Result<(Bytes, u64), ServeError> {
+        let request = PeerRequest::StaleRead(request.clone());
+        let mut attempt = 0_usize;
+        loop {
+            let target = self.next_replica(group, &mut attempt);
+            let pending = tokio::time::timeout_at(deadline, self.request_node(target, group, &request));
+            let error = match pending.await {
+                Ok(Ok(mut response)) if response.len() >= 8 => {
+                    let age = response.get_u64_le();
+                    return Ok((response, age));
+                }
+                Ok(Ok(_short)) => ServeError::Unavailable("malformed response from a peer".to_owned()),
+                Ok(Err(error)) => error,
+                Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
+            };
+            if matches!(error, ServeError::Busy | ServeError::Rejected(_) | ServeError::Forbidden(_))
+                || Instant::now() + RETRY_DELAY >= deadline
+            {
+                return Err(error.in_shard(group));
+            }
+            tokio::time::sleep(RETRY_DELAY).await;
+        }
+    }
+
+    /// Runs a full-scan query on a follower, so that it does not block payments on the leader. The result
+    /// includes every write acknowledged before the request. Falls back to the leader if no follower responds
+    /// in time.
+    pub(crate) async fn read_from_follower(
+        &self,
+        group: GroupId,
+        request: &ShardQuestion,
+        deadline: Instant,
+    ) -> Result<Bytes, ServeError> {
+        if let Some(replica) = self.follower(group) {
+            let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+            let request = PeerRequest::FollowerRead(request.clone());
+            let pending = self.request_node_within(replica, group, &request, timeout);
+            if let Ok(Ok(response)) = tokio::time::timeout(timeout, pending).await {
+                return Ok(response);
+            }
+        }
+        Ok(self.request(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
+    }
+
+    /// Picks a follower of a shard: this node, or else the one with the least lag.
+    fn follower(&self, group: GroupId) -> Option<NodeId> {
+        let status = self.proposer(group)?.group().status();
+        if !status.is_leader {
+            return status.leader.map(|_leader| self.node);
+        }
+        let responsive = status.lag.iter().filter(|(replica, _)| !status.unacknowledged.contains(replica));
+        responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
+    }
+
+    /// Queries one specific replica's local state, waiting until the deadline.
+    pub(crate) async fn query_replica(
+        &self,
+        replica: NodeId,
+        group: GroupId,
+        request: &ShardQuestion,
+        deadline: Instant,
+    ) -> Result<Bytes, ServeError> {
+        let request = PeerRequest::StaleRead(request.clone());
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        let pending = self.request_node_within(replica, group, &request, timeout);
+        let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: the request timed out"));
+        let mut response = tokio::time::timeout_at(deadline, pending).await.map_err(timeout_error)??;
+        if response.len() < 8 {
+            return Err(ServeError::Unavailable(format!("{replica}: malformed response")));
+        }
+        response.advance(8);
+        Ok(response)
+    }
+
+    /// Returns an instant and a duration such that this replica has every write acknowledged that long before
+    /// the instant. Synchronises with the leader unless it did so recently. Without a leader, it uses the
+    /// last synchronisation or else the ledger's latest timestamp.
+    pub(super) async fn last_synced(
+        &self,
+        group: GroupId,
+        proposer: &Proposer,
+    ) -> Result<(Instant, Duration), ServeError> {
+        let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
+        if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < SYNC_TTL) {
+            return Ok((synced_at, Duration::ZERO));
+        }
+        let started = Instant::now();
+        match self.catch_up(group, proposer).await {
+            Ok(()) => {
+                self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
+                Ok((started, Duration::ZERO))
+            }
+            Err(_no_leader) => {
+                if let Some(synced_at) = cached() {
+                    return Ok((synced_at, Duration::ZERO));
+                }
+                // Timestamps increase along the log, so every write acknowledged before the latest one is
+                // present.
+                let timestamp =
+                    proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
+                Ok((
+                    Instant::now(),
+                    Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp)),
+                ))
+            }
+        }
+    }
+
+    /// Waits until this replica has caught up with the leader's current state.
+    pub(super) async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeError> {
+        let response = self.request(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
+        catch_up(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
+    }
+}
