@@ -3,5 +3,6 @@
 
 pub mod cards;
 pub mod iso;
+pub mod machine;
 pub mod scheme;
 pub mod screening;
