@@ -1,0 +1,41 @@
+//! The ISO 20022 messages that banks exchange, as typed values.
+//!
+//! | message | purpose | [`Body`] |
+//! |---|---|---|
+//! | pacs.008 | credit transfer | `Transfers` |
+//! | pacs.002 | status of a transfer or return | `Statuses` |
+//! | pacs.004 | return | `Returns` |
+//! | pacs.028 | status request | `StatusRequests` |
+//! | camt.056 | recall | `Recalls` |
+//! | camt.029 | response to a recall | `Resolutions` |
+//! | camt.053, camt.054 | statement, debit or credit notification | `Statements`, `Notifications` |
+//! | admi.002 | rejection of an unreadable message | `Rejection` |
+//!
+//! **Invariants.** Amounts are exact integers of minor units and are never rounded. Every identifier that
+//! [`read()`] returns can be quoted in a response. [`write()`] returns a schema-valid document or an error.
+//!
+//! **Limits.** The reader checks the elements that it returns, and the counts and totals of the group header.
+//! It skips other elements without validating them. Signatures in the business application header (head.001)
+//! are neither checked nor written. A timestamp without an offset is read as UTC.
+
+mod error;
+mod fields;
+mod message;
+mod read;
+pub mod reason;
+mod tree;
+mod values;
+mod write;
+mod writer;
+
+pub use error::{ReadError, ReadErrorKind, WriteError};
+pub use message::{
+    Balance, Body, Entry, Kind, Message, Original, Recall, RecallOutcome, Rejection, Resolution, Return,
+    Statement, Status, StatusCode, StatusRequest, Transfer,
+};
+pub(crate) use read::read_versions;
+pub use read::{Limits, read};
+pub use reason::Reason;
+pub use values::{Account, Agent, Money, Party, exponent};
+pub(crate) use values::{is_bic, is_iban, is_text, is_uetr};
+pub use write::{Format, write};

@@ -1,0 +1,399 @@
+//! The content of each message type. Identifiers have 1 to 35 characters unless stated otherwise.
+
+use super::reason::Reason;
+use super::values::{Agent, Money, Party};
+use jiff::Timestamp;
+use jiff::civil::Date;
+
+/// A message of any supported type.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Message {
+    /// The sender's id for the message.
+    pub id: String,
+    /// The creation time. It is written in milliseconds.
+    pub created: Timestamp,
+    /// The sender.
+    pub from: Agent,
+    /// The receiver.
+    pub to: Agent,
+    /// The content.
+    pub body: Body,
+}
+
+/// The content of a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Body {
+    /// pacs.008.
+    Transfers(Vec<Transfer>),
+    /// pacs.002.
+    Statuses(Vec<Status>),
+    /// pacs.004.
+    Returns(Vec<Return>),
+    /// pacs.028.
+    StatusRequests(Vec<StatusRequest>),
+    /// camt.056.
+    Recalls(Vec<Recall>),
+    /// camt.029.
+    Resolutions(Vec<Resolution>),
+    /// camt.053.
+    Statements(Vec<Statement>),
+    /// camt.054, which has no balances.
+    Notifications(Vec<Statement>),
+    /// admi.002.
+    Rejection(Rejection),
+}
+
+impl Body {
+    /// Returns the message type.
+    pub fn kind(&self) -> Kind {
+        match self {
+            Self::Transfers(_) => Kind::Transfer,
+            Self::Statuses(_) => Kind::Status,
+            Self::Returns(_) => Kind::Return,
+            Self::StatusRequests(_) => Kind::StatusRequest,
+            Self::Recalls(_) => Kind::Recall,
+            Self::Resolutions(_) => Kind::Resolution,
+            Self::Statements(_) => Kind::Statement,
+            Self::Notifications(_) => Kind::Notification,
+            Self::Rejection(_) => Kind::Rejection,
+        }
+    }
+}
+
+/// A message type, without its version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Kind {
+    /// pacs.008.
+    Transfer,
+    /// pacs.002.
+    Status,
+    /// pacs.004.
+    Return,
+    /// pacs.028.
+    StatusRequest,
+    /// camt.056.
+    Recall,
+    /// camt.029.
+    Resolution,
+    /// camt.053.
+    Statement,
+    /// camt.054.
+    Notification,
+    /// admi.002.
+    Rejection,
+}
+
+impl Kind {
+    /// All message types.
+    pub const ALL: [Self; 9] = [
+        Self::Transfer,
+        Self::Status,
+        Self::Return,
+        Self::StatusRequest,
+        Self::Recall,
+        Self::Resolution,
+        Self::Statement,
+        Self::Notification,
+        Self::Rejection,
+    ];
+
+    /// Returns the type of a message name in any version, such as `pacs.008.001.08` or `pacs.008`.
+    pub fn of(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| name.starts_with(kind.name()))
+    }
+
+    /// Returns the name without a version, such as `pacs.008`.
+    pub fn name(self) -> &'static str {
+        &self.versions()[0][.."pacs.008".len()]
+    }
+
+    /// Returns the full names of the supported versions, oldest first.
+    pub fn versions(self) -> &'static [&'static str] {
+        match self {
+            Self::Transfer => &["pacs.008.001.08"],
+            Self::Status => &["pacs.002.001.10"],
+            Self::Return => &["pacs.004.001.09", "pacs.004.001.10"],
+            Self::StatusRequest => &["pacs.028.001.03"],
+            Self::Recall => &["camt.056.001.08"],
+            Self::Resolution => &["camt.029.001.09"],
+            Self::Statement => &["camt.053.001.08"],
+            Self::Notification => &["camt.054.001.08"],
+            Self::Rejection => &["admi.002.001.01"],
+        }
+    }
+
+    /// Returns the name of the element inside `Document`.
+    pub(super) fn root(self) -> &'static str {
+        match self {
+            Self::Transfer => "FIToFICstmrCdtTrf",
+            Self::Status => "FIToFIPmtStsRpt",
+            Self::Return => "PmtRtr",
+            Self::StatusRequest => "FIToFIPmtStsReq",
+            Self::Recall => "FIToFIPmtCxlReq",
+            Self::Resolution => "RsltnOfInvstgtn",
+            Self::Statement => "BkToCstmrStmt",
+            Self::Notification => "BkToCstmrDbtCdtNtfctn",
+            Self::Rejection => "admi.002.001.01",
+        }
+    }
+}
+
+/// A credit transfer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Transfer {
+    /// The id between the sender and the receiver of this message.
+    pub instruction_id: Option<String>,
+    /// The debtor's id for the payment.
+    pub end_to_end_id: String,
+    /// The id that is unique at the debtor's bank. If a received transfer has no `TxId`, this is its UETR
+    /// without hyphens, its instruction id or its end-to-end id, in that order.
+    pub transaction_id: String,
+    /// The unique end-to-end transaction reference, a version 4 UUID.
+    pub uetr: Option<String>,
+    /// The amount settled between the banks.
+    pub amount: Money,
+    /// The settlement date.
+    pub settlement_date: Option<Date>,
+    /// The time at which the debtor's bank accepted the order. An instant scheme's timeouts start here.
+    pub accepted: Option<Timestamp>,
+    /// The payer.
+    pub debtor: Party,
+    /// The payee.
+    pub creditor: Party,
+    /// The purpose code, such as `LOAN`.
+    pub purpose: Option<String>,
+    /// Unstructured remittance information, up to 140 characters. The reader joins several lines.
+    pub remittance: Option<String>,
+    /// The creditor's structured reference.
+    pub creditor_reference: Option<String>,
+}
+
+/// A reference to an earlier transaction or message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Original {
+    /// The id of the earlier message. Empty if the sender omitted it.
+    pub message_id: String,
+    /// The name of the earlier message, such as `pacs.008.001.08`. Empty if the sender omitted it.
+    pub message_name: String,
+    /// See [`Transfer::instruction_id`].
+    pub instruction_id: Option<String>,
+    /// See [`Transfer::end_to_end_id`].
+    pub end_to_end_id: Option<String>,
+    /// A [`Transfer::transaction_id`] or [`Return::id`]. `None` refers to the whole message.
+    pub transaction_id: Option<String>,
+    /// See [`Transfer::uetr`].
+    pub uetr: Option<String>,
+    /// The original amount.
+    pub amount: Option<Money>,
+    /// The original settlement date.
+    pub settlement_date: Option<Date>,
+    /// The bank that assigned the transaction id.
+    pub debtor_agent: Agent,
+}
+
+impl Original {
+    /// Returns a reference to a transfer in the given message.
+    pub fn of(message_id: &str, message_name: &str, transfer: &Transfer) -> Self {
+        Self {
+            message_id: message_id.to_owned(),
+            message_name: message_name.to_owned(),
+            instruction_id: transfer.instruction_id.clone(),
+            end_to_end_id: Some(transfer.end_to_end_id.clone()),
+            transaction_id: Some(transfer.transaction_id.clone()),
+            uetr: transfer.uetr.clone(),
+            amount: Some(transfer.amount.clone()),
+            settlement_date: transfer.settlement_date,
+            debtor_agent: transfer.debtor.agent.clone(),
+        }
+    }
+}
+
+/// A transaction or group status. The scheme defines which ones mean that a payment has settled.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StatusCode {
+    /// `ACCP`.
+    Accepted,
+    /// `ACTC`.
+    TechnicallyAccepted,
+    /// `ACSP`.
+    InSettlement,
+    /// `ACSC`.
+    Settled,
+    /// `ACCC`.
+    Credited,
+    /// `ACWP`: settled, but not yet credited to the creditor.
+    AcceptedWithoutPosting,
+    /// `PDNG`.
+    Pending,
+    /// `RCVD`.
+    Received,
+    /// `RJCT`.
+    Rejected,
+    /// Any other code of up to 4 characters.
+    Other(String),
+}
+
+impl StatusCode {
+    /// Returns the status with the given code.
+    pub fn parse(code: &str) -> Self {
+        match code {
+            "ACCP" => Self::Accepted,
+            "ACTC" => Self::TechnicallyAccepted,
+            "ACSP" => Self::InSettlement,
+            "ACSC" => Self::Settled,
+            "ACCC" => Self::Credited,
+            "ACWP" => Self::AcceptedWithoutPosting,
+            "PDNG" => Self::Pending,
+            "RCVD" => Self::Received,
+            "RJCT" => Self::Rejected,
+            _ => Self::Other(code.to_owned()),
+        }
+    }
+
+    /// Returns the code.
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::Accepted => "ACCP",
+            Self::TechnicallyAccepted => "ACTC",
+            Self::InSettlement => "ACSP",
+            Self::Settled => "ACSC",
+            Self::Credited => "ACCC",
+            Self::AcceptedWithoutPosting => "ACWP",
+            Self::Pending => "PDNG",
+            Self::Received => "RCVD",
+            Self::Rejected => "RJCT",
+            Self::Other(code) => code,
+        }
+    }
+}
+
+/// The status of a transfer, a return or a whole message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Status {
+    /// The subject of the status.
+    pub original: Original,
+    /// The status.
+    pub code: StatusCode,
+    /// The reason for a rejection.
+    pub reason: Option<Reason>,
+    /// The date on which the transaction actually settled.
+    pub settlement_date: Option<Date>,
+}
+
+/// The return of a settled transfer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Return {
+    /// The id that is unique at the returning bank.
+    pub id: String,
+    /// The returned transfer.
+    pub original: Original,
+    /// The returned amount, which may be less than the original one.
+    pub amount: Money,
+    /// The settlement date of the return.
+    pub settlement_date: Option<Date>,
+    /// The reason.
+    pub reason: Reason,
+}
+
+/// A request for the status of a transaction.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StatusRequest {
+    /// The request's id.
+    pub id: String,
+    /// The transaction.
+    pub original: Original,
+}
+
+/// A request to return a settled transfer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Recall {
+    /// The recall's id.
+    pub id: String,
+    /// The recalled transfer.
+    pub original: Original,
+    /// The reason, such as `DUPL`, `TECH`, `FRAD` or `CUST`.
+    pub reason: Reason,
+}
+
+/// The response to a recall. It moves no money: an accepted recall is followed by a [`Return`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Resolution {
+    /// The response's id.
+    pub id: String,
+    /// The [`Recall::id`].
+    pub recall_id: Option<String>,
+    /// The recalled transfer.
+    pub original: Original,
+    /// The decision.
+    pub outcome: RecallOutcome,
+    /// The reason for a rejection.
+    pub reason: Option<Reason>,
+}
+
+/// The decision on a recall.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecallOutcome {
+    /// The payment will be returned.
+    Accepted,
+    /// No decision has been made.
+    Pending,
+    /// The payment will not be returned.
+    Rejected,
+}
+
+/// A statement or notification for the bank's settlement account.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Statement {
+    /// The statement's id.
+    pub id: String,
+    /// The account number, up to 34 characters.
+    pub account: String,
+    /// The booked balance before the entries.
+    pub opening: Option<Balance>,
+    /// The booked balance after the entries.
+    pub closing: Option<Balance>,
+    /// One entry for each transaction.
+    pub entries: Vec<Entry>,
+}
+
+/// A balance in a statement.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Balance {
+    /// The absolute amount.
+    pub amount: Money,
+    /// Whether the balance is in the bank's favour.
+    pub is_credit: bool,
+    /// The date of the balance.
+    pub date: Date,
+}
+
+/// One transaction in a statement. The reader splits a batch entry if its details add up to its amount.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Entry {
+    /// The absolute amount.
+    pub amount: Money,
+    /// Whether the entry increases the bank's position.
+    pub is_credit: bool,
+    /// Whether the entry is booked, as opposed to pending or informational.
+    pub is_booked: bool,
+    /// The booking date.
+    pub booking_date: Option<Date>,
+    /// The id of the message that carried the transaction.
+    pub message_id: Option<String>,
+    /// The name of that message.
+    pub message_name: Option<String>,
+    /// See [`Transfer::end_to_end_id`].
+    pub end_to_end_id: Option<String>,
+    /// A [`Transfer::transaction_id`] or [`Return::id`].
+    pub transaction_id: Option<String>,
+}
+
+/// The rejection of a message that could not be read. It does not tell the outcome of any payment, because
+/// another copy of the message may have arrived intact.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Rejection {
+    /// The id of the rejected message, or another reference if the id was unreadable.
+    pub reference: String,
+    /// The reason.
+    pub reason: Reason,
+}

@@ -1,0 +1,168 @@
+//! A document in memory: its elements in document order, with all their text in one buffer.
+
+use super::error::ReadErrorKind;
+use fen_payments::iso::xml::{Token, Xml};
+use fen_payments::reason::FileError;
+
+/// A range of [`Tree::buffer`].
+#[derive(Clone, Copy, Default)]
+struct Span {
+    start: u32,
+    end: u32,
+}
+
+struct Element {
+    name: Span,
+    prefix: Span,
+    text: Span,
+    currency: Span,
+    /// The default namespace in scope.
+    namespace: Span,
+    /// The index after the last descendant. It is `u32::MAX` while the element is open.
+    end: u32,
+}
+
+/// A parsed document, or the part of one that precedes an error.
+#[derive(Default)]
+pub(super) struct Tree {
+    buffer: String,
+    elements: Vec<Element>,
+}
+
+/// Converts an offset. The reader rejects input of 4 GiB or more, and a tree is smaller than its input.
+fn offset(value: usize) -> u32 {
+    u32::try_from(value).unwrap_or(u32::MAX)
+}
+
+impl Tree {
+    /// Parses a document. After an error the tree has the elements that were read before it.
+    pub(super) fn parse(bytes: &[u8]) -> (Self, Result<(), ReadErrorKind>) {
+        let mut tree = Self::default();
+        let result = tree
+            .fill(bytes)
+            .map_err(|error| ReadErrorKind::Malformed(format!("{}: {}", error.location, error.message)));
+        if result.is_ok() && tree.elements.is_empty() {
+            return (tree, Err(ReadErrorKind::Malformed("the message is empty".to_owned())));
+        }
+        (tree, result)
+    }
+
+    fn fill(&mut self, bytes: &[u8]) -> Result<(), FileError> {
+        let mut xml = Xml::new(bytes);
+        let mut open: Vec<usize> = Vec::new();
+        loop {
+            match xml.next()? {
+                Token::Open => {
+                    let (prefix, name) = xml.name().split_once(':').unwrap_or(("", xml.name()));
+                    let inherited = open.last().map(|parent| self.elements[*parent].namespace);
+                    let declared = xml.attribute("xmlns").map(|namespace| self.store(namespace));
+                    let element = Element {
+                        name: self.store(name),
+                        prefix: self.store(prefix),
+                        text: Span::default(),
+                        currency: self.store(xml.attribute("Ccy").unwrap_or_default()),
+                        namespace: declared.or(inherited).unwrap_or_default(),
+                        end: u32::MAX,
+                    };
+                    open.push(self.elements.len());
+                    self.elements.push(element);
+                }
+                Token::Close => {
+                    let Some(index) = open.pop() else { continue };
+                    if index + 1 == self.elements.len() {
+                        self.elements[index].text = self.store(xml.text());
+                    }
+                    self.elements[index].end = offset(self.elements.len());
+                }
+                Token::End => return Ok(()),
+            }
+        }
+    }
+
+    fn store(&mut self, text: &str) -> Span {
+        let start = offset(self.buffer.len());
+        self.buffer.push_str(text);
+        Span { start, end: offset(self.buffer.len()) }
+    }
+
+    fn get(&self, span: Span) -> &str {
+        self.buffer.get(span.start as usize..span.end as usize).unwrap_or_default()
+    }
+
+    /// Returns the outermost elements whose names satisfy the predicate, in document order.
+    pub(super) fn outermost(&self, is_wanted: fn(&str) -> bool) -> Vec<Node<'_>> {
+        let (mut found, mut index) = (Vec::new(), 0);
+        while let Some(element) = self.elements.get(index) {
+            if is_wanted(self.get(element.name)) {
+                found.push(Node { tree: self, index });
+                index = element.end as usize;
+            } else {
+                index += 1;
+            }
+        }
+        found
+    }
+}
+
+/// An element of a [`Tree`].
+#[derive(Clone, Copy)]
+pub(super) struct Node<'a> {
+    tree: &'a Tree,
+    index: usize,
+}
+
+impl<'a> Node<'a> {
+    fn element(self) -> &'a Element {
+        &self.tree.elements[self.index]
+    }
+
+    /// Returns the name without its prefix.
+    pub(super) fn name(self) -> &'a str {
+        self.tree.get(self.element().name)
+    }
+
+    /// Returns the text of an element without children.
+    pub(super) fn content(self) -> &'a str {
+        self.tree.get(self.element().text)
+    }
+
+    /// Returns the `Ccy` attribute.
+    pub(super) fn currency(self) -> &'a str {
+        self.tree.get(self.element().currency)
+    }
+
+    /// Returns the children with the given name.
+    pub(super) fn all(self, name: &'a str) -> impl Iterator<Item = Node<'a>> {
+        let tree = self.tree;
+        let end = tree.elements.len().min(self.element().end as usize);
+        let at = move |index: usize| (index < end).then_some(Node { tree, index });
+        std::iter::successors(at(self.index + 1), move |child| at(child.element().end as usize))
+            .filter(move |child| child.name() == name)
+    }
+
+    /// Follows a path such as `PmtId/TxId`, taking the first match at each step.
+    pub(super) fn find(self, path: &'a str) -> Option<Node<'a>> {
+        path.split('/').try_fold(self, |node, name| node.all(name).next())
+    }
+
+    /// Returns the element's namespace. `bytes` is the tree's input, which is read again to resolve a prefix.
+    pub(super) fn namespace(self, bytes: &[u8]) -> Option<String> {
+        let prefix = self.tree.get(self.element().prefix);
+        if prefix.is_empty() {
+            return Some(self.tree.get(self.element().namespace).to_owned());
+        }
+        let attribute = format!("xmlns:{prefix}");
+        let (mut xml, mut scopes, mut opened) = (Xml::new(bytes), Vec::new(), 0);
+        while opened <= self.index {
+            match xml.next().ok()? {
+                Token::Open => {
+                    scopes.push(xml.attribute(&attribute).map(str::to_owned));
+                    opened += 1;
+                }
+                Token::Close => drop(scopes.pop()),
+                Token::End => return None,
+            }
+        }
+        scopes.into_iter().flatten().next_back()
+    }
+}

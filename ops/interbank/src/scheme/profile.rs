@@ -1,0 +1,283 @@
+//! A scheme's rules, and the checks and decisions that follow from them.
+
+use super::calendar::Calendar;
+use super::timing::{Clock, Cycle, Cycles, RecallRules};
+use crate::iso::{
+    self, Account, Agent, Body, Format, Kind, Limits, Message, Original, Party, ReadError, Reason, Rejection,
+    Status, StatusCode, Transfer, WriteError, reason,
+};
+use jiff::Timestamp;
+use jiff::civil::Date;
+use serde::Deserialize;
+
+/// The rules of a payment scheme. See [`Profile::load`].
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Profile {
+    /// The scheme's name.
+    pub name: String,
+    /// The ISO 4217 code of the scheme's currency.
+    pub currency: String,
+    /// The largest payment, in minor units. The file gives it as a decimal.
+    #[serde(skip)]
+    pub amount_max: Option<u128>,
+    /// The maximum number of characters in a party's name.
+    pub name_length_max: usize,
+    /// How banks are identified.
+    pub agents: AgentFormat,
+    /// How accounts are identified.
+    pub accounts: AccountFormat,
+    /// The subject of sanctions screening.
+    pub screening: Screening,
+    /// The response to an unreadable message.
+    pub rejection: RejectionFormat,
+    /// Message versions and fixed codes.
+    pub messages: Format,
+    /// The meaning of status codes.
+    pub statuses: Statuses,
+    /// Size limits for received messages.
+    pub limits: Limits,
+    /// Timeouts.
+    pub clock: Clock,
+    /// The time zone and banking days.
+    pub calendar: Calendar,
+    /// Settlement cycles. An instant scheme has none.
+    pub cycles: Option<Cycles>,
+    /// Deadlines for recalls.
+    pub recall: RecallRules,
+}
+
+/// How a scheme identifies banks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AgentFormat {
+    /// By BIC.
+    Bic,
+    /// By the nine-digit routing number of the American Bankers Association.
+    RoutingNumber,
+}
+
+/// How a scheme identifies accounts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum AccountFormat {
+    /// By IBAN only.
+    Iban,
+    /// By IBAN or any other number.
+    Any,
+}
+
+/// The subject of sanctions screening.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Screening {
+    /// The bank's own customers, daily and whenever a list changes.
+    Customers,
+    /// The parties of each payment.
+    Payments,
+}
+
+/// The message that rejects an unreadable one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub enum RejectionFormat {
+    /// A pacs.002 with the group status `RJCT`.
+    #[serde(rename = "pacs.002")]
+    GroupStatus,
+    /// An admi.002.
+    #[serde(rename = "admi.002")]
+    MessageReject,
+}
+
+/// The meaning of status codes in a scheme.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Statuses {
+    /// The code with which the creditor's bank accepts a payment.
+    pub acceptance: String,
+    /// The codes with which the clearing house reports settlement.
+    pub settled: Vec<String>,
+}
+
+/// The meaning of a status from the clearing house.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The money has moved between the banks.
+    Settled,
+    /// The money will not move.
+    Rejected,
+    /// The status is not final.
+    Pending,
+}
+
+impl Profile {
+    /// Reads a message in one of the scheme's versions.
+    pub fn read(&self, bytes: &[u8]) -> Result<Message, ReadError> {
+        iso::read_versions(bytes, &self.limits, &|kind, name| self.message_name(kind) == name)
+    }
+
+    /// Writes a message in the scheme's format.
+    pub fn write(&self, message: &Message) -> Result<Vec<u8>, WriteError> {
+        iso::write(message, &self.messages)
+    }
+
+    /// Returns the full name of a message type in this scheme, such as `pacs.004.001.09`.
+    pub fn message_name(&self, kind: Kind) -> &'static str {
+        self.messages.message_name(kind)
+    }
+
+    /// Returns the bank with the given BIC or routing number. See [`Profile::is_agent`] for its validity.
+    pub fn agent(&self, id: &str) -> Agent {
+        match self.agents {
+            AgentFormat::Bic => Agent::Bic(id.to_owned()),
+            AgentFormat::RoutingNumber => {
+                Agent::Member { system: Some("USABA".to_owned()), id: id.to_owned() }
+            }
+        }
+    }
+
+    /// Returns whether the text has the form of a bank identifier in this scheme.
+    pub fn is_agent(&self, id: &str) -> bool {
+        match self.agents {
+            AgentFormat::Bic => iso::is_bic(id),
+            AgentFormat::RoutingNumber => id.len() == 9 && id.bytes().all(|byte| byte.is_ascii_digit()),
+        }
+    }
+
+    /// Checks a transfer against the scheme's rules, and returns the reason for rejecting it.
+    pub fn check(&self, transfer: &Transfer) -> Result<(), Reason> {
+        let Transfer { amount, debtor, creditor, .. } = transfer;
+        require(
+            amount.currency == self.currency,
+            reason::CURRENCY_NOT_ALLOWED,
+            "the scheme has another currency",
+        )?;
+        require(amount.minor > 0, reason::ZERO_AMOUNT, "the amount is zero")?;
+        let is_allowed = self.amount_max.is_none_or(|limit| amount.minor <= limit)
+            && iso::Money::parse(&amount.decimal(), &amount.currency).is_some();
+        require(is_allowed, reason::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum")?;
+        require(
+            self.has_account(creditor),
+            reason::INCORRECT_ACCOUNT,
+            "the creditor's account number is invalid",
+        )?;
+        require(
+            self.has_account(debtor),
+            reason::MISSING_DEBTOR_ACCOUNT,
+            "the debtor's account number is invalid",
+        )?;
+        require(
+            self.is_agent(creditor.agent.id()),
+            reason::INCORRECT_BANK,
+            "the creditor's bank is invalid",
+        )?;
+        require(self.is_agent(debtor.agent.id()), reason::INCORRECT_BANK, "the debtor's bank is invalid")?;
+        require(
+            self.has_name(debtor),
+            reason::MISSING_DEBTOR_NAME,
+            "the debtor's name is missing or invalid",
+        )?;
+        require(
+            self.has_name(creditor),
+            reason::MISSING_CREDITOR_NAME,
+            "the creditor's name is missing or invalid",
+        )?;
+        for (text, length_max, problem) in [
+            (Some(&transfer.transaction_id), 35, "the transaction id must be 1 to 35 characters"),
+            (Some(&transfer.end_to_end_id), 35, "the end-to-end id must be 1 to 35 characters"),
+            (transfer.instruction_id.as_ref(), 35, "the instruction id must be 1 to 35 characters"),
+            (transfer.purpose.as_ref(), 35, "the purpose must be 1 to 35 characters"),
+            (transfer.creditor_reference.as_ref(), 35, "the reference must be 1 to 35 characters"),
+            (transfer.remittance.as_ref(), 140, "the remittance information must be 1 to 140 characters"),
+        ] {
+            require(text.is_none_or(|text| iso::is_text(text, length_max)), reason::INVALID_FORMAT, problem)?;
+        }
+        require(
+            transfer.uetr.as_deref().is_none_or(iso::is_uetr),
+            reason::INVALID_FORMAT,
+            "the UETR is invalid",
+        )
+    }
+
+    fn has_account(&self, party: &Party) -> bool {
+        match &party.account {
+            Some(Account::Iban(iban)) => iso::is_iban(iban),
+            Some(Account::Other(id)) => self.accounts == AccountFormat::Any && iso::is_text(id, 34),
+            None => false,
+        }
+    }
+
+    fn has_name(&self, party: &Party) -> bool {
+        party
+            .name
+            .as_ref()
+            .is_some_and(|name| !name.trim().is_empty() && iso::is_text(name, self.name_length_max))
+    }
+
+    /// Returns the scheme's rejection of an unreadable message. It quotes up to 35 characters of
+    /// `fallback_reference` if the message's id is unknown.
+    pub fn reject(&self, error: &ReadError, fallback_reference: &str) -> Body {
+        let reference =
+            error.message_id.clone().unwrap_or_else(|| fallback_reference.chars().take(35).collect());
+        match self.rejection {
+            RejectionFormat::MessageReject => {
+                Body::Rejection(Rejection { reference, reason: error.reason() })
+            }
+            RejectionFormat::GroupStatus => Body::Statuses(vec![Status {
+                original: Original {
+                    message_id: reference,
+                    message_name: error.message_name.clone().unwrap_or_else(|| "NOTPROVIDED".to_owned()),
+                    ..Original::default()
+                },
+                code: StatusCode::Rejected,
+                reason: Some(error.reason()),
+                settlement_date: None,
+            }]),
+        }
+    }
+
+    /// Returns the status with which the bank accepts an incoming payment.
+    pub fn acceptance(&self) -> StatusCode {
+        StatusCode::parse(&self.statuses.acceptance)
+    }
+
+    /// Returns the meaning of a transaction status from the clearing house. Unknown codes are not final.
+    pub fn outcome(&self, code: &StatusCode) -> Outcome {
+        if *code == StatusCode::Rejected {
+            Outcome::Rejected
+        } else if self.statuses.settled.iter().any(|settled| settled == code.as_str()) {
+            Outcome::Settled
+        } else {
+            Outcome::Pending
+        }
+    }
+
+    /// Returns whether the scheme settles in cycles.
+    pub fn is_batch(&self) -> bool {
+        self.cycles.is_some()
+    }
+
+    /// Returns the first cycle whose cut-off is later than `after`, or `None` in an instant scheme.
+    pub fn next_cycle(&self, after: Timestamp) -> Option<Cycle> {
+        self.cycles.as_ref()?.next(&self.calendar, after)
+    }
+
+    /// Returns the settlement date of a payment that is sent at the given time.
+    pub fn settlement_date(&self, at: Timestamp) -> Date {
+        self.next_cycle(at).map_or_else(|| self.calendar.date(at), |cycle| cycle.settlement_date)
+    }
+
+    /// Returns the last day on which a payment can be recalled for a reason, or `None` if there is no limit.
+    pub fn recall_deadline(&self, settled: Date, reason: &str) -> Option<Date> {
+        let period = self.recall.by_reason.get(reason).copied().or(self.recall.within)?;
+        Some(period.last_day(&self.calendar, settled))
+    }
+
+    /// Returns the last day on which a received recall can be answered.
+    pub fn recall_answer_deadline(&self, received: Date) -> Date {
+        self.recall.answer_within.last_day(&self.calendar, received)
+    }
+}
+
+fn require(is_valid: bool, code: &str, problem: &str) -> Result<(), Reason> {
+    if is_valid { Ok(()) } else { Err(Reason::new(code).with_text(problem)) }
+}

@@ -1,0 +1,160 @@
+//! Timeouts, settlement cycles and recall periods.
+
+use super::calendar::Calendar;
+use jiff::civil::{Date, Time};
+use jiff::{Timestamp, ToSpan};
+use serde::Deserialize;
+use std::collections::BTreeMap;
+use std::num::NonZeroU32;
+use std::time::Duration;
+
+/// A scheme's timeouts. In an instant scheme they start when the debtor's bank accepts the order, and in a batch
+/// scheme at the cycle's cut-off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[allow(clippy::struct_field_names, reason = "the fields are TOML keys, which end with their unit")]
+pub struct Clock {
+    answer_within_ms: Option<NonZeroU32>,
+    status_request_after_ms: NonZeroU32,
+    status_request_every_ms: NonZeroU32,
+    restore_payer_after_ms: Option<NonZeroU32>,
+}
+
+fn duration(ms: NonZeroU32) -> Duration {
+    Duration::from_millis(ms.get().into())
+}
+
+impl Clock {
+    /// Returns the age above which an incoming payment is rejected.
+    pub fn answer_within(&self) -> Option<Duration> {
+        self.answer_within_ms.map(duration)
+    }
+
+    /// Returns the age at which a payment without a final status is in doubt.
+    pub fn status_request_after(&self) -> Duration {
+        duration(self.status_request_after_ms)
+    }
+
+    /// Returns the interval between status requests for a payment in doubt.
+    pub fn status_request_every(&self) -> Duration {
+        duration(self.status_request_every_ms)
+    }
+
+    /// Returns the age at which the payer of a payment in doubt must get the money back.
+    pub fn restore_payer_after(&self) -> Option<Duration> {
+        self.restore_payer_after_ms.map(duration)
+    }
+}
+
+/// One settlement cycle of a batch scheme.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Cycle {
+    /// The time by which the clearing house must have received a payment.
+    pub cut_off: Timestamp,
+    /// The date on which the cycle settles.
+    pub settlement_date: Date,
+}
+
+/// The schedule of a batch scheme's cycles.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "CyclesFile")]
+pub enum Cycles {
+    /// At these local times, in ascending order, on each banking day.
+    Daily(Vec<Time>),
+    /// At each multiple of this many milliseconds since 1970, on all days. Meant for trials.
+    Every(NonZeroU32),
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct CyclesFile {
+    #[serde(default)]
+    cut_offs: Vec<String>,
+    every_ms: Option<NonZeroU32>,
+}
+
+impl TryFrom<CyclesFile> for Cycles {
+    type Error = String;
+
+    fn try_from(file: CyclesFile) -> Result<Self, String> {
+        if let Some(interval) = file.every_ms {
+            return Ok(Self::Every(interval));
+        }
+        let parse = |text: &String| text.parse().map_err(|_| format!("'{text}' is not a time such as 14:30"));
+        let mut times = file.cut_offs.iter().map(parse).collect::<Result<Vec<Time>, _>>()?;
+        times.sort_unstable();
+        if times.is_empty() {
+            Err("cycles need cut_offs or every_ms".to_owned())
+        } else {
+            Ok(Self::Daily(times))
+        }
+    }
+}
+
+impl Cycles {
+    /// Returns the first cycle whose cut-off is later than `after`.
+    pub(super) fn next(&self, calendar: &Calendar, after: Timestamp) -> Option<Cycle> {
+        match self {
+            Self::Every(interval) => {
+                let interval = i64::from(interval.get());
+                let cut_off = (after.as_millisecond().div_euclid(interval) + 1) * interval;
+                let cut_off = Timestamp::from_millisecond(cut_off).ok()?;
+                Some(Cycle { cut_off, settlement_date: calendar.date(cut_off) })
+            }
+            Self::Daily(times) => calendar.banking_days(calendar.date(after)).find_map(|date| {
+                let cut_offs =
+                    times.iter().map(|time| calendar.time_zone.to_timestamp(date.to_datetime(*time)));
+                let cut_off = cut_offs.flatten().find(|cut_off| *cut_off > after)?;
+                Some(Cycle { cut_off, settlement_date: date })
+            }),
+        }
+    }
+}
+
+/// A period that starts on the day after an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub enum Period {
+    /// A number of banking days.
+    BankingDays(u8),
+    /// A number of calendar months.
+    Months(u8),
+}
+
+impl TryFrom<String> for Period {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        match text.split_once(' ').map(|(count, unit)| (count.parse(), unit)) {
+            Some((Ok(count @ 1..), "banking day" | "banking days")) => Ok(Self::BankingDays(count)),
+            Some((Ok(count @ 1..), "month" | "months")) => Ok(Self::Months(count)),
+            _ => Err(format!("'{text}' is not a period such as '10 banking days' or '13 months'")),
+        }
+    }
+}
+
+impl Period {
+    /// Returns the last day of the period that follows `event`.
+    pub(super) fn last_day(self, calendar: &Calendar, event: Date) -> Date {
+        match self {
+            Self::BankingDays(count) => {
+                let days = calendar.banking_days(event.saturating_add(1.day()));
+                days.take(count.into()).last().unwrap_or(event)
+            }
+            Self::Months(count) => event.saturating_add(i32::from(count).months()),
+        }
+    }
+}
+
+/// The deadlines for recalls.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RecallRules {
+    /// The period after settlement in which a payment can be recalled. Without one there is no limit.
+    pub within: Option<Period>,
+    /// Periods that replace `within` for particular reason codes.
+    #[serde(default)]
+    pub by_reason: BTreeMap<String, Period>,
+    /// The period in which a received recall must be answered.
+    pub answer_within: Period,
+}
