@@ -27,6 +27,7 @@ mod any_result;
 #[cfg(not(test))]
 mod clock;
 mod codec;
+mod commit_notices;
 #[cfg(not(test))]
 mod context;
 mod executor;
@@ -60,6 +61,7 @@ mod suite;
 
 #[cfg(feature = "fuzz")]
 pub use codec::decode_as_every_message;
+pub use commit_notices::IsDeferrable;
 #[cfg(not(test))]
 pub use context::{GroupContext, RaftTiming};
 pub use executor::{BackgroundWorker, Executor, LatencyModel};

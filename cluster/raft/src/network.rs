@@ -3,6 +3,7 @@
 
 use crate::adapter::Snapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
+use crate::commit_notices::{CommitNotices, IsDeferrable};
 use crate::executor::Executor;
 use crate::idle::Activity;
 use crate::inbox;
@@ -22,7 +23,7 @@ use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use openraft::{AnyError, OptionalSend};
+use openraft::{AnyError, EntryPayload, OptionalSend};
 use std::future::Future;
 use std::io;
 use std::sync::Arc;
@@ -74,6 +75,7 @@ pub(crate) struct Network {
     /// The group's log, which records what followers have acknowledged.
     pub(crate) tail: Arc<Tail>,
     pub(crate) activity: Activity,
+    pub(crate) is_deferrable: IsDeferrable,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -100,6 +102,7 @@ impl Network {
             control: link(StreamKind::Control),
             data_link: link(lane),
             heartbeats_only: false,
+            is_deferrable: self.is_deferrable,
             activity: self.activity.clone(),
             executor: self.executor.clone(),
             follower: Follower { node: target, term: self.tail.state().vote_term(), tail: self.tail.clone() },
@@ -122,6 +125,7 @@ pub(crate) struct Remote {
     data_link: Link,
     /// Whether this client sends only heartbeats.
     heartbeats_only: bool,
+    is_deferrable: IsDeferrable,
     activity: Activity,
     executor: Executor,
     follower: Follower,
@@ -181,8 +185,8 @@ impl NetStreamAppend<Types> for Remote {
         let mut call = self.data_link.open();
         call.send_end_on_drop();
         let (window, in_flight) = mpsc::channel(WINDOW_REQUESTS);
-        let send_task =
-            SendTask::start(input, call.sender(), (self.group, self.follower.tail.clone()), window);
+        let log = (self.group, self.follower.tail.clone());
+        let send_task = SendTask::start(input, call.sender(), log, window, self.is_deferrable);
         let state =
             Some(ResponseStream { call, in_flight, follower: self.follower.clone(), _send_task: send_task });
         let responses: BoxStream<'s, _> = Box::pin(stream::unfold(state, |state| async move {
@@ -239,13 +243,25 @@ impl SendTask {
         sender: fen_net::CallSender,
         (group, tail): (GroupId, Arc<Tail>),
         window: mpsc::Sender<bool>,
+        is_deferrable: IsDeferrable,
     ) -> Self
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         Self(tokio::spawn(async move {
+            let mut notices = CommitNotices::default();
             while let Some(request) = input.next().await {
-                if window.send(!request.entries.is_empty()).await.is_err() {
+                for entry in &request.entries {
+                    let can_wait =
+                        matches!(&entry.payload, EntryPayload::Normal(batch) if is_deferrable(batch));
+                    notices.record_entry(entry.log_id.index, can_wait);
+                }
+                let has_entries = !request.entries.is_empty();
+                // The library matches responses to requests by log position, so it misses none.
+                if !notices.admit(has_entries, request.leader_commit.map(|committed| committed.index)) {
+                    continue;
+                }
+                if window.send(has_entries).await.is_err() {
                     return;
                 }
                 if sender.send(kind::APPEND, group.0, encode_append(request, &tail)).await.is_err() {

@@ -65,6 +65,7 @@ impl Replica {
         Box::pin(async move {
             let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
             let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", id.0));
+            let is_deferrable = machine.deferrable_entries();
             let (adapter, machine_handle) =
                 Adapter::start(executor, &name, machine, replay.clone()).map_err(stopped)?;
             let log = context.log_writer.group(id);
@@ -75,6 +76,7 @@ impl Replica {
                 executor,
                 tail: log.tail(),
                 activity: activity.clone(),
+                is_deferrable,
             };
             let config = Arc::new(config(context)?);
             let stalled = log.stalled();

@@ -5,6 +5,7 @@
 
 use crate::any_result::AnyResult;
 use crate::codec::BytesWriter;
+use crate::commit_notices::IsDeferrable;
 use crate::executor::Executor;
 use crate::replay::ReplayBacklog;
 use crate::types::{
@@ -120,6 +121,11 @@ pub trait StateMachine: Any + Send {
     /// ordinary entries. A restart would repeat that work.
     fn take_replay_cost_bytes(&mut self) -> u64 {
         0
+    }
+    /// Returns the test for entries whose commit followers may learn with the next entry or heartbeat, which saves
+    /// a round trip to each of them.
+    fn deferrable_entries(&self) -> IsDeferrable {
+        |_| false
     }
     /// Returns whether the state is safe to read. It is after a disk error, but not after an apply was
     /// interrupted halfway.

@@ -18,6 +18,7 @@
 //! leader change all due transfers are rescanned. Callers receive the outcome from the state machine, because
 //! an earlier leader may have performed the step.
 
+mod leaders;
 mod sender;
 mod streams;
 
@@ -67,6 +68,8 @@ struct TermWork {
     paused_until: Option<Instant>,
     /// Responses that are not in this shard's log yet.
     unrecorded: Acknowledgements,
+    /// The time at which they stop waiting for the rest of their round.
+    record_at: Option<Instant>,
     is_recording: bool,
     tasks: JoinSet<Completion>,
 }
@@ -90,10 +93,7 @@ impl Driver {
                 continue;
             }
             let has_paused = self.work.paused_until.take_if(|until| *until <= Instant::now()).is_some();
-            // Hold responses back until the round is complete, but no longer than until the next one is due.
-            if self.work.paused_until.is_none() || self.work.streams.is_round_complete() {
-                self.record();
-            }
+            self.record();
             if self.work.paused_until.is_none() {
                 if self.scan().await.is_err() {
                     return;
@@ -108,14 +108,17 @@ impl Driver {
         }
     }
 
-    /// Waits until a task completes, the next round is due, or there are new transfers for it.
+    /// Waits until a task completes, responses or the next round are due, or there are new transfers for it.
     async fn wait(&mut self) {
         let paused_until = self.work.paused_until;
+        let next_round = paused_until.unwrap_or_else(|| Instant::now() + POLL_INTERVAL);
+        let record_at = self.work.record_at.filter(|_| !self.work.is_recording);
+        let wake_at = record_at.map_or(next_round, |at| at.min(next_round));
         let mut completed = tokio::select! {
             biased;
             Some(completed) = self.work.tasks.join_next() => Some(completed),
             () = self.board.work(), if paused_until.is_none() => None,
-            () = tokio::time::sleep_until(paused_until.unwrap_or_else(|| Instant::now() + POLL_INTERVAL)) => None,
+            () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
             self.work.complete(completion);
@@ -169,9 +172,12 @@ impl Driver {
         }
     }
 
-    /// Records the responses of all streams in this shard's log, unless earlier ones are still being recorded.
+    /// Records the responses of all streams in this shard's log, once they are due and the earlier ones are
+    /// recorded.
     fn record(&mut self) {
-        if self.work.is_recording || self.work.unrecorded.is_empty() {
+        let is_due =
+            !self.work.is_recording && self.work.record_at.take_if(|at| *at <= Instant::now()).is_some();
+        if !is_due || self.work.unrecorded.is_empty() {
             return;
         }
         self.work.is_recording = true;
@@ -186,7 +192,8 @@ impl TermWork {
     fn complete(&mut self, completion: Result<Completion, JoinError>) {
         let result = match completion {
             Ok(Completion::Step(key, result)) => {
-                self.streams.finish(key);
+                let record_at = Instant::now() + self.streams.finish(key);
+                self.record_at = Some(self.record_at.map_or(record_at, |earlier| earlier.min(record_at)));
                 result.map(|responses| self.unrecorded.append(responses))
             }
             Ok(Completion::Recorded(result)) => {

@@ -5,7 +5,7 @@
 //! increase along the log regardless of leaders' clocks, and are identical on every replica.
 //!
 //! **A command that fails an assertion** stops the state machine, and its partly changed state is never read
-//! again. See `passed_over.rs`.
+//! again. See `skipped.rs`.
 //!
 //! Background workers seal chunks and write checkpoints (`machine/sealer.rs`,
 //! `machine/checkpoint_writer.rs`). On a full disk they wait for space while reads continue.
@@ -22,6 +22,7 @@ use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
 use crate::shard::books::{ClockSlew, ShardLedger};
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
+use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
 use crate::shard::customer_records::{self, RecordPages};
 use crate::shard::id_records::{self, IdRecords};
@@ -37,8 +38,8 @@ use fen_ledger::LedgerError;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::{
-    Checkpoint, EntryBatch, Executor, LogPosition, MachineResponse, Recipient, SnapshotMark, StateMachine,
-    StateSnapshot,
+    Checkpoint, EntryBatch, Executor, IsDeferrable, LogPosition, MachineResponse, Recipient, SnapshotMark,
+    StateMachine, StateSnapshot,
 };
 use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
@@ -548,6 +549,13 @@ impl StateMachine for ShardMachine {
 
     fn take_replay_cost_bytes(&mut self) -> u64 {
         self.books.shard_mut().take_day_end_bytes()
+    }
+
+    fn deferrable_entries(&self) -> IsDeferrable {
+        |entry| {
+            let commands = entry_batch::unpack(entry.body.clone()).unwrap_or_default();
+            steps::are_intermediate(commands.iter().map(|command| (command.kind, &command.body[..])))
+        }
     }
 
     fn is_consistent(&self) -> bool {

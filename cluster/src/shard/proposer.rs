@@ -3,10 +3,12 @@
 //! While a few entry batches are in flight, incoming commands queue up and go into the next one. A small
 //! entry batch also waits briefly for clients that [just got a response](BatchingDelay). A single client
 //! therefore never waits, and many clients share their round trips. The queue is bounded; when it is full,
-//! the response is an immediate `Busy`.
+//! the response is an immediate `Busy`. The steps of cross-shard transfers in flight have their own queue,
+//! so that new commands cannot crowd them out.
 
 mod backlog;
 mod check;
+mod queue;
 
 use crate::clock::ProposalClock;
 use crate::entry_batch::{self, BODY_BYTES_MAX, PackedCommand, Packer};
@@ -31,6 +33,7 @@ use fen_lookup::Lookup;
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
+use queue::CommandQueues;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -38,10 +41,12 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Maximum number of commands queued for an entry batch.
+/// Maximum number of commands in each of the two queues.
 const QUEUE_COMMANDS_MAX: usize = 1_024;
 /// Maximum size of queued and in-flight commands, in KiB.
 const PENDING_KIB_MAX: usize = 64 << 10;
+/// The same for the steps of cross-shard transfers.
+const PENDING_STEP_KIB_MAX: usize = 32 << 10;
 /// Maximum number of entry batches in flight.
 const ENTRY_BATCHES_MAX: usize = 4;
 /// Batches below this size wait for the small entry batch that is in flight. An entry batch has a fixed cost,
@@ -90,6 +95,9 @@ pub struct Proposer {
     group: ReplicationGroup<ShardMachine>,
     queue: mpsc::Sender<QueuedCommand>,
     memory_budget: Arc<Semaphore>,
+    /// The same for the steps that result from another shard's log.
+    step_queue: mpsc::Sender<QueuedCommand>,
+    step_memory_budget: Arc<Semaphore>,
     next_expiry: Arc<AtomicU64>,
     outcomes: Arc<OutcomeBoard>,
     clock: Arc<dyn ProposalClock>,
@@ -119,7 +127,9 @@ impl Proposer {
         (node, Environment { clock, executor, indexes: data_dir, .. }): (NodeId, Environment),
         (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
     ) -> Self {
-        let (queue, queued) = mpsc::channel(QUEUE_COMMANDS_MAX);
+        let (queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
+        let (step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
+        let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
         tokio::spawn(run_batcher(group.clone(), clock.clone(), queued, (disk.clone(), node)));
         let memory_budget = Arc::new(Semaphore::new(PENDING_KIB_MAX));
         let (retained_snapshot, snapshot_leader) = (RetainedSnapshot::default(), SnapshotLeader::default());
@@ -128,6 +138,8 @@ impl Proposer {
             group,
             queue,
             memory_budget,
+            step_queue,
+            step_memory_budget: Arc::new(Semaphore::new(PENDING_STEP_KIB_MAX)),
             next_expiry,
             outcomes,
             clock,
@@ -190,12 +202,13 @@ impl Proposer {
 
     /// Returns the memory used by pending commands, in KiB.
     pub(crate) fn waiting_kib(&self) -> u64 {
-        PENDING_KIB_MAX.saturating_sub(self.memory_budget.available_permits()) as u64
+        let available = self.memory_budget.available_permits() + self.step_memory_budget.available_permits();
+        (PENDING_KIB_MAX + PENDING_STEP_KIB_MAX).saturating_sub(available) as u64
     }
 
     /// Returns the number of commands queued for an entry batch.
     pub(crate) fn waiting_commands(&self) -> u64 {
-        QUEUE_COMMANDS_MAX.saturating_sub(self.queue.capacity()) as u64
+        (2 * QUEUE_COMMANDS_MAX).saturating_sub(self.queue.capacity() + self.step_queue.capacity()) as u64
     }
 
     /// Releases expired reservations before a read.
@@ -249,8 +262,13 @@ impl Proposer {
         }
         self.check_disk_space()?;
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
+        let (queue, memory_budget) = if steps::kind::is_from_another_shard(command.kind) {
+            (&self.step_queue, &self.step_memory_budget)
+        } else {
+            (&self.queue, &self.memory_budget)
+        };
         let memory_budget =
-            self.memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
+            memory_budget.clone().try_acquire_many_owned(kib).map_err(|_| ServeError::Busy)?;
         // A backup that has an object must also have its forwarding record, and one with a grant its freezes.
         let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
             || id_entries::is_record_command(command.kind)
@@ -263,7 +281,7 @@ impl Proposer {
             _step_guard: step,
             _new_ids: new_ids,
         };
-        match self.queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
+        match queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
             Ok(()) => {
                 let response = receiver.await;
                 let response =
@@ -358,7 +376,7 @@ fn disk_full_error(node: NodeId) -> ServeError {
 async fn run_batcher(
     group: ReplicationGroup<ShardMachine>,
     clock: Arc<dyn ProposalClock>,
-    mut queue: mpsc::Receiver<QueuedCommand>,
+    mut queue: CommandQueues<QueuedCommand>,
     (disk, node): (DiskSpace, NodeId),
 ) {
     let (in_flight, small_slot) = (Arc::new(Semaphore::new(ENTRY_BATCHES_MAX)), Arc::new(Semaphore::new(1)));
@@ -378,7 +396,11 @@ async fn run_batcher(
         }
         // Steps from other shards complete transfers that were already admitted.
         if !steps::kind::is_from_another_shard(first.command.kind)
-            && backlog::should_shed(first.queued_at.elapsed(), first.command.body.len(), queue.len())
+            && backlog::should_shed(
+                first.queued_at.elapsed(),
+                first.command.body.len(),
+                queue.client_commands(),
+            )
         {
             drop(first.waiter.reply.send(Err(ServeError::Busy)));
             continue;
@@ -471,8 +493,8 @@ impl BatchBuilder {
     }
 
     /// Drains the queue into the batch, and returns the first command that does not fit.
-    fn drain(&mut self, queue: &mut mpsc::Receiver<QueuedCommand>) -> Option<QueuedCommand> {
-        while let Ok(next) = queue.try_recv() {
+    fn drain(&mut self, queue: &mut CommandQueues<QueuedCommand>) -> Option<QueuedCommand> {
+        while let Some(next) = queue.try_recv() {
             if !self.fits(&next) {
                 return Some(next);
             }
@@ -485,7 +507,7 @@ impl BatchBuilder {
     /// the batching delay expires.
     async fn drain_until(
         &mut self,
-        queue: &mut mpsc::Receiver<QueuedCommand>,
+        queue: &mut CommandQueues<QueuedCommand>,
         expected: usize,
     ) -> Option<QueuedCommand> {
         let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;

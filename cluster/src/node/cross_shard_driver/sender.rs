@@ -5,6 +5,7 @@
 //! returned, and the payer receives a status saying that the id is used up. A payment that has been credited
 //! but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
+use super::leaders::{KNOWN_LEADER_TIMEOUT, KnownLeaders};
 use super::streams::StreamKey;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -60,12 +61,13 @@ pub(super) struct StepSender {
     router: Router,
     proposer: Proposer,
     source: u32,
+    leaders: KnownLeaders,
 }
 
 impl StepSender {
     pub(super) fn new(router: Router, proposer: Proposer) -> Self {
         let source = proposer.group().id().0;
-        Self { router, proposer, source }
+        Self { router, proposer, source, leaders: KnownLeaders::default() }
     }
 
     /// Runs the next step of these transfers on their target shard. Returns `Busy` if a payee has moved.
@@ -122,6 +124,18 @@ impl StepSender {
         transfers.iter().any(|transfer| StreamKey::of(transfer, self.source, &directory) != key)
     }
 
+    /// Sends a request to a shard's leader, directly if it is known.
+    async fn attempt(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        let (leader, started) = (self.leaders.take(group), Instant::now());
+        let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { ATTEMPT_TIMEOUT };
+        let response = self.router.request_via(leader, group, request, started + timeout).await?;
+        // The router tries this node first anyway.
+        if response.leader != self.router.node() {
+            self.leaders.record(group, response.leader, started.elapsed());
+        }
+        Ok(response.bytes)
+    }
+
     /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
     /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
     async fn submit_with_retry(
@@ -134,12 +148,11 @@ impl StepSender {
             if self.router.directory().fails_at(group, command) {
                 return Ok(None);
             }
-            let result = self.router.request(group, &request, Instant::now() + ATTEMPT_TIMEOUT).await;
-            let error = match result {
-                Ok(response) if response.bytes.is_empty() && command.kind != kind::ENDED => {
+            let error = match self.attempt(group, &request).await {
+                Ok(response) if response.is_empty() && command.kind != kind::ENDED => {
                     ServeError::Unavailable("the command was skipped".to_owned())
                 }
-                Ok(response) => return Ok(Some(response.bytes)),
+                Ok(response) => return Ok(Some(response)),
                 Err(error) => error,
             };
             if matches!(error, ServeError::Rejected(_)) {

@@ -9,6 +9,9 @@
 //! reach a target together and share its log entries. Clock skew only makes this less effective.
 //!
 //! A lone stream and large requests cause no pause.
+//!
+//! The responses of a round share one log entry on the source too. They wait for the round's last response, but
+//! only for a time in proportion to its size, so that a slow shard holds up no others.
 
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::steps::STEP_MAX;
@@ -22,7 +25,9 @@ use std::time::Duration;
 const SMALL_REQUEST_TRANSFERS: usize = 256;
 /// The pause for each small request of a round after the first, in milliseconds.
 const PAUSE_PER_REQUEST_MS: u64 = 2;
-/// The longest pause between two rounds, in milliseconds.
+/// Responses wait one more millisecond for each this many transfers in their round.
+const TRANSFERS_PER_MS: usize = 128;
+/// The longest pause between two rounds, and the longest wait for a round's responses, in milliseconds.
 const PAUSE_MS_MAX: u64 = 64;
 
 /// Identifies a stream. Its transfers can be sent in one command.
@@ -62,9 +67,16 @@ pub(super) type StepRequest = (StreamKey, Vec<CrossShardTransfer>);
 pub(super) struct Streams {
     waiting: BTreeMap<StreamKey, VecDeque<CrossShardTransfer>>,
     /// The streams with a request in flight, and the round that sent it.
-    in_flight: BTreeMap<StreamKey, u64>,
-    /// The last round that sent a request.
-    round: u64,
+    in_flight: BTreeMap<StreamKey, RequestRound>,
+    rounds_started: u64,
+}
+
+/// The requests that were sent together.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct RequestRound {
+    number: u64,
+    /// How long a response waits for the others.
+    response_delay: Duration,
 }
 
 impl Streams {
@@ -79,22 +91,23 @@ impl Streams {
     /// Returns a request for each stream that has waiting transfers and no request in flight.
     pub(super) fn start_round(&mut self) -> Vec<StepRequest> {
         let idle = self.waiting.iter_mut().filter(|(key, _)| !self.in_flight.contains_key(*key));
-        let requests: Vec<StepRequest> =
-            idle.map(|(key, queue)| (*key, queue.drain(..queue.len().min(STEP_MAX)).collect())).collect();
+        let requests: Vec<StepRequest> = idle.map(|(key, queue)| (*key, take_request(queue))).collect();
         self.waiting.retain(|_, queue| !queue.is_empty());
-        self.round += u64::from(!requests.is_empty());
-        self.in_flight.extend(requests.iter().map(|(key, _)| (*key, self.round)));
+        let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
+        let delay_ms = requests.len() as u64 * PAUSE_PER_REQUEST_MS + (transfers / TRANSFERS_PER_MS) as u64;
+        let response_delay = Duration::from_millis(delay_ms.min(PAUSE_MS_MAX));
+        self.rounds_started += 1;
+        let round = RequestRound { number: self.rounds_started, response_delay };
+        self.in_flight.extend(requests.iter().map(|(key, _)| (*key, round)));
         requests
     }
 
-    /// Records that a stream's request has completed.
-    pub(super) fn finish(&mut self, key: StreamKey) {
-        self.in_flight.remove(&key);
-    }
-
-    /// Returns whether all requests of the last round have completed.
-    pub(super) fn is_round_complete(&self) -> bool {
-        self.in_flight.values().all(|round| *round != self.round)
+    /// Records that a stream's request has completed. Returns how long its response may wait for the rest of its
+    /// round, which is zero for the last one.
+    pub(super) fn finish(&mut self, key: StreamKey) -> Duration {
+        let round = self.in_flight.remove(&key);
+        let incomplete = round.filter(|round| self.in_flight.values().any(|other| other == round));
+        incomplete.map_or(Duration::ZERO, |round| round.response_delay)
     }
 
     /// Returns the time from `now_ns` on the wall clock to the end of the interval that the waiting transfers
@@ -107,6 +120,11 @@ impl Streams {
         let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
         Some(Duration::from_nanos(interval_ns - now_ns % interval_ns))
     }
+}
+
+/// Removes the transfers of one request from a queue. They are not copied if they all fit.
+fn take_request(queue: &mut VecDeque<CrossShardTransfer>) -> Vec<CrossShardTransfer> {
+    if queue.len() <= STEP_MAX { std::mem::take(queue).into() } else { queue.drain(..STEP_MAX).collect() }
 }
 
 #[cfg(test)]
@@ -151,20 +169,29 @@ mod tests {
     }
 
     #[test]
+    fn responses_of_an_unpaced_round_wait_for_its_last() {
+        let mut streams = Streams::default();
+        for target in [2, 3] {
+            (0..512).for_each(|_| push(&mut streams, target));
+        }
+        assert_eq!(streams.pause(0), None);
+        assert!(streams.start_round().iter().all(|(_, transfers)| transfers.len() == 512));
+        assert_eq!([2, 3].map(|target| streams.finish(key(target)).as_millis()), [12, 0]);
+    }
+
+    #[test]
     fn unresponsive_stream_delays_only_its_first_round() {
         let mut streams = Streams::default();
         push(&mut streams, 2);
         push(&mut streams, 3);
         assert_eq!(streams.start_round().len(), 2);
-        streams.finish(key(3));
-        assert!(!streams.is_round_complete());
+        assert_eq!(streams.finish(key(3)), Duration::from_millis(4));
         push(&mut streams, 2);
         push(&mut streams, 3);
         assert_eq!(streams.pause(0), None);
         let round = streams.start_round();
         assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
-        streams.finish(key(3));
-        assert!(streams.is_round_complete());
+        assert_eq!(streams.finish(key(3)), Duration::ZERO);
         streams.finish(key(2));
         assert_eq!(streams.start_round().len(), 1, "the waiting transfer was kept");
     }

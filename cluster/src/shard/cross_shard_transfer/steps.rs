@@ -129,6 +129,19 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     transfer.flags.contains(CROSS_SHARD).then_some((original, target))
 }
 
+/// Returns whether a log entry's commands, given as kinds and bodies, are all steps that a `decide` follows. Their clients
+/// are still waiting, so followers need not apply it at once. An `out` is judged by its
+/// first event.
+pub(crate) fn are_intermediate<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
+    let mut commands = commands.filter(|(number, _)| *number != kind::CALLER).peekable();
+    let starts_cross_shard = |body: &[u8]| {
+        Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD))
+    };
+    commands.peek().is_some()
+        && commands
+            .all(|(number, body)| number == kind::IN || (number == kind::OUT && starts_cross_shard(body)))
+}
+
 /// The disposition that accompanies the status of an event in `out`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
@@ -269,4 +282,22 @@ pub fn each<T: FromBytes>(body: &[u8]) -> Option<impl ExactSizeIterator<Item = T
     let is_exact = body.len().is_multiple_of(size_of::<T>());
     let record = |record| T::read_from_bytes(record).expect("a chunk has a record's size");
     is_exact.then(|| body.chunks_exact(size_of::<T>()).map(record))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_entries_that_await_a_decision_are_intermediate() {
+        let (local, marked) = (Transfer::default(), mark_cross_shard(&Transfer::default(), 2));
+        let no_body: &[u8] = &[];
+        let (out, caller, incoming) =
+            ((kind::OUT, marked.as_bytes()), (kind::CALLER, no_body), (kind::IN, no_body));
+        let check = |commands: &[(u16, &[u8])]| are_intermediate(commands.iter().copied());
+        assert!(check(&[caller, out, caller, incoming]));
+        assert!(!check(&[]));
+        assert!(!check(&[(kind::OUT, local.as_bytes())]));
+        assert!(!check(&[incoming, (kind::DECIDE, no_body)]));
+    }
 }

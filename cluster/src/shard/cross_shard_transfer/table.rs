@@ -301,6 +301,9 @@ impl CrossShardTable {
             self.expiries.remove(&(row.entry.expires_at, id));
         }
         if self.is_empty() {
+            // The next batch then gets adjacent rows, instead of those freed in the order of the decisions.
+            self.rows.clear();
+            self.free.clear();
             self.due.clear();
         }
     }

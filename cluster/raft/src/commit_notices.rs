@@ -1,0 +1,81 @@
+//! Decides which commit notices a follower needs.
+//!
+//! When an entry commits, the Raft library sends each follower a request without entries, which carries only the
+//! new commit index. These notices and their responses are half of a lightly loaded group's messages. They are
+//! omitted for *deferrable* entries, whose commit the follower learns with the next entry or heartbeat instead.
+//!
+//! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
+//! interval. The commit of every other entry is announced at once. A stream that has carried no entry loses no
+//! request, because the library probes a follower's log with such streams and needs their responses.
+
+use crate::types::EntryBatch;
+
+/// Returns whether followers may learn of an entry's commit with the next entry or heartbeat.
+pub type IsDeferrable = fn(&EntryBatch) -> bool;
+
+/// The state of one append stream. See the module documentation.
+#[derive(Default)]
+pub(crate) struct CommitNotices {
+    /// The last entry whose commit must be announced at once.
+    last_urgent: Option<u64>,
+    /// The last entry that this stream has carried.
+    last_sent: Option<u64>,
+    /// The commit index that this stream has carried.
+    announced: Option<u64>,
+}
+
+impl CommitNotices {
+    /// Records an entry of the request that is about to be sent.
+    pub(crate) fn record_entry(&mut self, index: u64, is_deferrable: bool) {
+        if !is_deferrable {
+            self.last_urgent = Some(index);
+        } else if self.last_sent.is_none() {
+            // The entries before this stream's first are unknown.
+            self.last_urgent = index.checked_sub(1);
+        }
+        self.last_sent = Some(index);
+    }
+
+    /// Returns whether a request with this commit index must be sent, and if so records it.
+    pub(crate) fn admit(&mut self, has_entries: bool, committed: Option<u64>) -> bool {
+        let is_deferred = self.last_sent > self.last_urgent && self.announced >= self.last_urgent;
+        let is_needed = has_entries || !is_deferred;
+        if is_needed {
+            self.announced = self.announced.max(committed);
+        }
+        is_needed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn append(notices: &mut CommitNotices, index: u64, is_deferrable: bool, committed: u64) {
+        notices.record_entry(index, is_deferrable);
+        assert!(notices.admit(true, Some(committed)), "entries are always sent");
+    }
+
+    #[test]
+    fn only_commits_of_deferrable_entries_are_omitted() {
+        let mut notices = CommitNotices::default();
+        assert!(notices.admit(false, Some(4)), "a probe");
+        append(&mut notices, 5, true, 4);
+        assert!(!notices.admit(false, Some(5)));
+        append(&mut notices, 6, false, 5);
+        assert!(notices.admit(false, Some(6)));
+        // A deferrable entry overtakes the commit of an urgent one.
+        append(&mut notices, 7, false, 6);
+        append(&mut notices, 8, true, 6);
+        assert!(notices.admit(false, Some(7)));
+        assert!(!notices.admit(false, Some(8)));
+    }
+
+    #[test]
+    fn entries_of_an_earlier_stream_count_as_urgent() {
+        let mut notices = CommitNotices::default();
+        append(&mut notices, 9, true, 7);
+        assert!(notices.admit(false, Some(8)));
+        assert!(!notices.admit(false, Some(9)));
+    }
+}
