@@ -228,16 +228,30 @@ impl Router {
         request: &'a PeerRequest,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<RoutedResponse, ServeError>> {
-        self.request_with_retry(group, request, deadline).instrument(traces::group_span(group)).boxed()
+        self.request_via(None, group, request, deadline)
+    }
+
+    /// Like [`Router::request`], but tries the presumed leader first, if there is one.
+    pub(crate) fn request_via<'a>(
+        &'a self,
+        leader: Option<NodeId>,
+        group: GroupId,
+        request: &'a PeerRequest,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<RoutedResponse, ServeError>> {
+        self.request_with_retry(leader, group, request, deadline)
+            .instrument(traces::group_span(group))
+            .boxed()
     }
 
     async fn request_with_retry(
         &self,
+        mut hint: Option<NodeId>,
         group: GroupId,
         request: &PeerRequest,
         deadline: Instant,
     ) -> Result<RoutedResponse, ServeError> {
-        let (mut hint, mut disk_full_nodes) = (None, BTreeSet::new());
+        let mut disk_full_nodes = BTreeSet::new();
         let mut attempt = 0_usize;
         let failover_deadline = Instant::now() + DISK_FULL_FAILOVER_TIMEOUT;
         loop {
