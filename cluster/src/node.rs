@@ -7,6 +7,7 @@
 //! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits; balances replicas and leaders |
 //! | `founding`, `zone` | writes a new cluster's first directory entry; records this node's zone in the directory |
 //! | `cross_shard_driver` | drives cross-shard transfers to their next step |
+//! | `security_courier` | delivers messages about guarantees, pledges and groups between shards |
 //! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
 //! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
 //! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
@@ -48,6 +49,7 @@ pub(crate) mod readiness;
 pub(crate) mod reconciler;
 pub(crate) mod repair;
 pub mod router;
+pub(crate) mod security_courier;
 pub(crate) mod stale_disk;
 pub(crate) mod standby;
 pub(crate) mod upgrade;

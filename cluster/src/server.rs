@@ -27,7 +27,7 @@ use crate::node::stale_disk::{self, DiskRecords};
 use crate::node::upgrade::is_too_old;
 use crate::node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
-    leadership_transfer, log_notices, reconciler, standby, zone,
+    leadership_transfer, log_notices, reconciler, security_courier, standby, zone,
 };
 use crate::shard::copy_start::CopyStart;
 use crate::shard::proposer::Proposer;
@@ -568,7 +568,11 @@ async fn run_periodic_tasks(
 ) {
     let reconciliation = async {
         let reconciler = reconciler::run(router.clone(), router.plan(), config.balancer);
-        tokio::join!(reconciler, zone::report(router.clone(), config.zone));
+        tokio::join!(
+            reconciler,
+            zone::report(router.clone(), config.zone),
+            security_courier::run(router.clone())
+        );
     };
     let archiving = async {
         if let Some(archiver) = archiver {

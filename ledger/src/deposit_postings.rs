@@ -4,15 +4,15 @@
 use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
 use fen_book::microfinance::{
-    PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE, TAKINGS_REPAYMENT_CODE,
-    TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
+    PARTY_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
+    TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
 use fen_book::purpose::REST_CODE;
 use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income};
 use fen_book::{AccountId, Transfer};
 
 /// The descriptions of the bank's own postings, by transfer code.
-const POSTINGS: [(u16, &str); 14] = [
+const POSTINGS: [(u16, &str); 15] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax on interest"),
     (PENALTY_CODE, "penalty for early withdrawal"),
@@ -27,6 +27,7 @@ const POSTINGS: [(u16, &str); 14] = [
     (TAKINGS_REPAYMENT_CODE, "takings loan repayment"),
     (TAKINGS_WRITE_OFF_CODE, "takings loan written off"),
     (PROVISION_CODE, "provision adjusted"),
+    (PARTY_PAYMENT_CODE, "loan guarantee called"),
 ];
 
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.

@@ -2,8 +2,9 @@
 //! directory so that shards added later have them too. Everything else goes to the account's shard.
 
 use super::locate::{locates_by_home, uncontested_runs};
+use super::microfinance::has_parties;
 use super::receivables::is_sale;
-use super::{Call, Gateway, not_bootstrapped};
+use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
@@ -130,10 +131,40 @@ impl Gateway {
         let runs =
             if is_sharded { uncontested_runs(operations, created_by_agreement) } else { vec![operations] };
         let mut results = Vec::with_capacity(operations.len());
+        // An operation with parties on other shards is checked against the results of the earlier ones.
+        let is_separate = |operation: &AgreementOrder| is_sharded && has_parties(operation);
+        let mut parts = Vec::new();
         for run in runs {
-            results.extend(self.apply_authorized_agreements(directory, run.to_vec(), call).await?);
+            parts.extend(run.chunk_by(|one, next| !is_separate(one) && !is_separate(next)));
+        }
+        for part in parts {
+            if let [operation] = part
+                && is_separate(operation)
+            {
+                results.push(Box::pin(self.apply_with_parties(directory, operation, call)).await?);
+            } else {
+                results.extend(self.apply_authorized_agreements(directory, part.to_vec(), call).await?);
+            }
         }
         Ok(results)
+    }
+
+    /// Applies an operation on security, whose parties may be on other shards.
+    async fn apply_with_parties(
+        &self,
+        directory: &Directory,
+        operation: &AgreementOrder,
+        call: &Call,
+    ) -> Result<wire::Result, ServeError> {
+        if let Some(status) = self.check_parties(operation, call).await? {
+            return Ok(result_of(Status::Microfinance(status)));
+        }
+        let mut results = self.apply_authorized_agreements(directory, vec![operation.clone()], call).await?;
+        let result = results.pop().ok_or_else(malformed_response)?;
+        if [Status::Created, Status::Exists].iter().any(|status| status.name() == result.name) {
+            self.update_parties(operation, call).await?;
+        }
+        Ok(result)
     }
 
     async fn apply_authorized_agreements(

@@ -4,30 +4,108 @@
 use super::{Call, Gateway};
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::node::security_courier as courier;
 use crate::shard::new_ids::{IdKind, Owner};
-use fen_book::agreement::command::AgreementOrder;
+use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::microfinance::{CoverPolicy, MicrofinanceAction as Action, MicrofinanceStatus};
+use fen_book::microfinance::{
+    CoverPolicy, MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage,
+};
 use fen_book::{AccountId, Amount, Behaviour};
 use fen_terms::shown::{currency, unsigned_money};
 use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// The number of requests after which a call is complete: one that was in flight, the call, and the new hold.
+const DELIVERY_ROUNDS: usize = 3;
+
+/// How long a release or a valuation waits for other shards. It succeeds without them.
+const OPTIONAL_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns whether an operation can concern accounts on other shards than its own.
+pub(super) fn has_parties(operation: &AgreementOrder) -> bool {
+    operation.act.microfinance().is_some_and(Action::has_parties)
+}
+
+fn message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
+    operation.act.microfinance()?.message()
+}
 
 impl Gateway {
-    /// Fails if an operation needs a behaviour version that the cluster has not activated.
+    /// Fails if an operation is internal to the cluster, or needs a behaviour version that it has not activated.
     pub(super) async fn require_microfinance(
         &self,
         operations: &[AgreementOrder],
         call: &Call,
     ) -> Result<(), ServeError> {
+        if operations.iter().any(|operation| message_of(operation).is_some()) {
+            return Err(ServeError::Rejected(
+                "only the cluster itself can send security messages".to_owned(),
+            ));
+        }
         if operations.iter().any(|operation| operation.act.microfinance().is_some()) {
             self.directory_supporting(Behaviour::since(Behaviour::supports_microfinance), call).await?;
         }
         Ok(())
     }
 
-    /// Returns, by index, the operations with a party on another shard and the disbursements whose loan id is
-    /// in use on another shard.
+    /// Has the shards of an operation's parties check it. Returns the first rejection, or else passes their replies
+    /// to the operation's shard.
+    pub(super) async fn check_parties(
+        &self,
+        operation: &AgreementOrder,
+        call: &Call,
+    ) -> Result<Option<MicrofinanceStatus>, ServeError> {
+        let router = &self.context.router;
+        let inquiries = courier::query(router, vec![operation.clone()], call.deadline).await?;
+        let replies = courier::query(router, inquiries, call.deadline).await?;
+        let rejection = replies.iter().find_map(|reply| message_of(reply)?.rejection());
+        if rejection.is_none() {
+            courier::submit(router, replies, call.deadline).await?;
+        }
+        Ok(rejection)
+    }
+
+    /// Delivers the messages that an operation caused, so that its client sees the effect on every party. After a
+    /// failure, the shard's leader completes the delivery.
+    pub(super) async fn update_parties(
+        &self,
+        operation: &AgreementOrder,
+        call: &Call,
+    ) -> Result<(), ServeError> {
+        let is_safe_if_late = matches!(
+            operation.act.microfinance(),
+            Some(
+                Action::ReleaseGuarantee { .. }
+                    | Action::ReleaseCollateral { .. }
+                    | Action::PutCollateral { .. }
+            )
+        );
+        if is_safe_if_late {
+            let deadline = call.deadline.min(Instant::now() + OPTIONAL_DELIVERY_TIMEOUT);
+            return self.deliver_outbox(operation, deadline).await.or(Ok(()));
+        }
+        self.deliver_outbox(operation, call.deadline).await
+    }
+
+    async fn deliver_outbox(&self, operation: &AgreementOrder, deadline: Instant) -> Result<(), ServeError> {
+        let router = &self.context.router;
+        let loan_id = operation.act.microfinance().and_then(Action::loan_id).unwrap_or(0);
+        let act = AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox(loan_id))));
+        let outbox = AgreementOrder { act, ..operation.clone() };
+        for _ in 0..DELIVERY_ROUNDS {
+            let messages = courier::query(router, vec![outbox.clone()], deadline).await?;
+            if messages.is_empty() {
+                break;
+            }
+            courier::deliver(router, messages, deadline).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns, by index, the disbursements whose loan id is in use on another shard.
     pub(super) async fn microfinance_rejections(
         &self,
         directory: &Directory,
@@ -39,10 +117,6 @@ impl Gateway {
         for (index, operation) in operations.iter().enumerate().filter(|_| directory.shards.len() > 1) {
             let Some(action) = operation.act.microfinance() else { continue };
             let shard = shard_of(operation.account_id);
-            if action.parties().iter().any(|party| shard_of(*party) != shard) {
-                rejections
-                    .insert(index, AgreementStatus::Microfinance(MicrofinanceStatus::PartyOnAnotherShard));
-            }
             new_loans.extend(action.new_loan_id().map(|id| (index, id, shard)));
         }
         if new_loans.is_empty() {
@@ -97,6 +171,7 @@ pub(super) fn describe_change(
         Action::CallGroup { .. } => {
             ("overdue", "arrears are collected from the group's other members".to_owned())
         }
+        Action::Message(_) => ("none", "updated by another shard".to_owned()),
         Action::SetCoverPolicy { product_id, policy: CoverPolicy { guarantee, collateral, group } } => {
             let weights = format!("guarantees {guarantee} %, collateral {collateral} %, groups {group} %");
             return (format!("cover policy of product {product_id}"), "current weights", weights);

@@ -103,6 +103,8 @@ queries! {
     Long Report(line: wire::Command);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
+    /// The replies to messages about security, both as encoded agreement commands. Since behaviour version 6.
+    Quick SecurityReplies(command: Bytes);
     /// Returns [`wire::Ids`] with those of the given loans that this shard holds.
     Quick LoansHere(ids: wire::Ids) = 72;
     /// Checks whether the given loan ids are unused on this shard. Returns one byte; see `shard/new_ids.rs`.

@@ -14,6 +14,7 @@ mod past;
 mod proofs;
 mod reports;
 mod search;
+mod security;
 
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
@@ -126,6 +127,7 @@ impl ShardReader<'_> {
             ShardQuestion::Loans(ids) => self.loans(ids).boxed(),
             ShardQuestion::Report(line) => self.report(line).boxed(),
             ShardQuestion::ReceivablePayments => self.receivable_payments().boxed(),
+            ShardQuestion::SecurityReplies(command) => self.security_replies(command).boxed(),
             ShardQuestion::LoansHere(ids) => self.loans_here(ids).boxed(),
             ShardQuestion::LoanIdState(ids) => self.id_state(IdKind::Loan, ids).boxed(),
             ShardQuestion::ReceivableIdState(ids) => self.id_state(IdKind::Receivable, ids).boxed(),

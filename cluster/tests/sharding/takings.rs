@@ -1,11 +1,14 @@
 //! Takings loans whose sales come from other shards, and security whose parties are on them.
 
-use super::twins::{Request, Twins, customer_on, post_of, reserve};
-use crate::test_cluster::pay;
+use super::twins::{Bank, Request, Twins, customer_on, post_of, reserve};
+use crate::test_cluster::{BANK, pay};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::microfinance::{MicrofinanceAction, SecurityMessage};
 use fen_book::reversal::reversal_id;
-use fen_book::{AccountId, Transfer, TransferId};
+use fen_book::{AccountId, BusinessDate, Transfer, TransferId};
 use serde_json::Value;
 use std::time::Duration;
+use tokio::time::Instant;
 
 async fn run(twins: &mut Twins, line: String, status: &str) {
     twins.expect(Request::Json(line), &[status]).await;
@@ -47,8 +50,7 @@ async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
     assert!(as_ordinary.contains(r#""results":[null]"#), "{as_ordinary}");
     run(&mut twins, r#"{"op":"repay","id":9,"loan_id":400,"amount":1}"#.to_owned(), "loan_not_found").await;
     run(&mut twins, guarantee(vendor, neighbour), "created").await;
-    let rejected = twins.sharded.send(&Request::Json(guarantee(vendor, buyer))).await.unwrap();
-    assert_eq!(rejected, ["party_on_another_shard"]);
+    run(&mut twins, guarantee(vendor, buyer), "created").await;
 
     post(&mut twins, pay(10, buyer, vendor, 10_000)).await;
     post(&mut twins, reserve(11, buyer, vendor, 20_000)).await;
@@ -61,4 +63,85 @@ async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
         assert_eq!(repaid(&twins).await, left);
     }
     twins.finish().await;
+}
+
+/// Returns the loan's security, and the balances and the security of the accounts.
+async fn security(bank: &Bank, accounts: &[AccountId]) -> Vec<String> {
+    let mut lines = vec![r#"{"op":"lookup_loan_security","ids":[400]}"#.to_owned()];
+    lines.extend(accounts.iter().map(|id| format!(r#"{{"op":"get_account_security","account_id":"{id}"}}"#)));
+    let mut state = Vec::new();
+    for line in lines {
+        state.push(bank.client.execute(&line).await.unwrap());
+    }
+    for account in bank.client.lookup_accounts(accounts).await.unwrap().into_iter().flatten() {
+        state.push((account.credits_posted.get() - account.debits_posted.get()).to_string());
+    }
+    state
+}
+
+/// Waits until both banks show the same security.
+async fn same_security(twins: &Twins, accounts: &[AccountId]) -> Vec<String> {
+    let (expected, deadline) =
+        (security(&twins.single, accounts).await, Instant::now() + Duration::from_mins(1));
+    loop {
+        let found = security(&twins.sharded, accounts).await;
+        if found == expected || Instant::now() >= deadline {
+            assert_eq!(found, expected);
+            return found;
+        }
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
+    let customers = [(1, 0), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index));
+    let [vendor, guarantor, leader] = customers;
+    let mut twins = Twins::with_customers(2, &customers, 50_000).await;
+    let on_loan =
+        |op: &str, fields: &str| format!(r#"{{"op":"{op}","account_id":"{vendor}","loan_id":400{fields}}}"#);
+    let item = |amount: u32| format!(r#","owner_account_id":"{leader}","collateral_id":7,"amount":{amount}"#);
+    for (line, status) in [
+        (r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created"),
+        (r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created"),
+        (disburse(vendor).replace("2027-01-01", "2026-05-02"), "created"),
+        (guarantee(vendor, customer_on(2, 2, 2)), "guarantor_not_found"),
+        (guarantee(vendor, guarantor), "created"),
+        (guarantee(vendor, guarantor), "exists"),
+        (
+            format!(
+                r#"{{"op":"put_collateral","account_id":"{leader}","collateral_id":7,"kind":"other","value":900}}"#
+            ),
+            "created",
+        ),
+        (on_loan("pledge_collateral", &item(901)), "collateral_over_pledged"),
+        (on_loan("pledge_collateral", &item(900)), "created"),
+        (format!(r#"{{"op":"set_group","account_id":"{leader}","members":["{vendor}"]}}"#), "created"),
+        (on_loan("secure_by_group", ""), "created"),
+        (format!(r#"{{"op":"set_group","account_id":"{leader}","members":[]}}"#), "group_has_loans"),
+    ] {
+        run(&mut twins, line, status).await;
+    }
+    twins.expect(Request::Transfers(vec![pay(10, guarantor, BANK, 49_001)]), &["exceeds_holds"]).await;
+    // No client waits for the release that this sale causes: 1,300 of 11,400 is repaid, so 114 of 1,000 is released.
+    twins.expect(Request::Transfers(vec![pay(11, BANK, vendor, 10_000)]), &["created"]).await;
+    assert!(same_security(&twins, &customers).await[2].contains(r#""held":"886""#));
+
+    twins.expect(Request::Transfers(vec![pay(12, vendor, BANK, 68_700)]), &["created"]).await;
+    run(&mut twins, r#"{"op":"day_end","through":"2026-05-04"}"#.to_owned(), "created").await;
+    let call = on_loan("call_guarantee", &format!(r#","id":1,"guarantor_account_id":"{guarantor}""#));
+    for (line, status) in
+        [(call.clone(), "created"), (call, "exists"), (on_loan("call_group", r#","id":2"#), "created")]
+    {
+        run(&mut twins, line, status).await;
+    }
+    assert_eq!(same_security(&twins, &customers).await[4..], ["0", "49114", "40786"]);
+
+    let act =
+        AgreementAction::Microfinance(MicrofinanceAction::Message(Box::new(SecurityMessage::outbox(400))));
+    let order = AgreementOrder { account_id: vendor, effective_on: BusinessDate::default(), act };
+    let rejection =
+        twins.sharded.send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode())).await;
+    assert!(rejection.unwrap_err().contains("only the cluster itself"));
+    twins.stop().await;
 }

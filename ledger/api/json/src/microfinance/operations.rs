@@ -159,7 +159,10 @@ pub(crate) fn write_microfinance(out: &mut String, action: &Action) {
             append!(out, ",\"guarantee_weight\":\"{guarantee}\",\"collateral_weight\":\"{collateral}\"");
             append!(out, ",\"group_weight\":\"{group}\"");
         }
-        Action::WriteOff { .. } | Action::SecureByGroup { .. } | Action::CallGroup { .. } => {}
+        Action::WriteOff { .. }
+        | Action::SecureByGroup { .. }
+        | Action::CallGroup { .. }
+        | Action::Message(_) => {}
     }
 }
 

@@ -50,6 +50,7 @@ term-loan-repayment-refunded = 销售分成还款退回
 term-takings-loan-repayment = 流水贷款还款
 term-takings-loan-written-off = 流水贷款核销
 term-provision-adjusted = 拨备调整
+term-loan-guarantee-called = 担保代偿
 term-year-end-close = 年终结转
 term-revaluation = 汇兑重估
 term-exchange = 兑换

@@ -1,6 +1,7 @@
 //! The operations on takings loans and security. Each belongs to an account: the borrower's, unless its
 //! documentation names another.
 
+use super::remote::SecurityMessage;
 use super::terms::TakingsTerms;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
@@ -141,6 +142,8 @@ pub enum MicrofinanceAction {
         /// The weights.
         policy: CoverPolicy,
     },
+    /// Delivers a message from another shard to the account. A cluster rejects it from its clients.
+    Message(Box<SecurityMessage>),
 }
 
 impl MicrofinanceAction {
@@ -157,7 +160,10 @@ impl MicrofinanceAction {
             | Self::ReleaseCollateral { loan_id, .. }
             | Self::SecureByGroup { loan_id }
             | Self::CallGroup { loan_id, .. } => Some(*loan_id),
-            Self::PutCollateral { .. } | Self::SetGroup { .. } | Self::SetCoverPolicy { .. } => None,
+            Self::PutCollateral { .. }
+            | Self::SetGroup { .. }
+            | Self::SetCoverPolicy { .. }
+            | Self::Message(_) => None,
         }
     }
 
@@ -184,22 +190,28 @@ impl MicrofinanceAction {
         }
     }
 
-    /// Returns the further accounts that must be on the shard of the action's account.
-    pub fn parties(&self) -> &[AccountId] {
+    /// Returns the message, if the action delivers one.
+    pub fn message(&self) -> Option<&SecurityMessage> {
+        if let Self::Message(message) = self { Some(message) } else { None }
+    }
+
+    /// Returns whether the action can concern further accounts, which may be on other shards.
+    pub const fn has_parties(&self) -> bool {
         match self {
-            Self::AddGuarantee { guarantor: party, .. }
-            | Self::CallGuarantee { guarantor: party, .. }
-            | Self::PledgeCollateral { owner: party, .. } => core::slice::from_ref(party),
-            Self::SetGroup { members } => members,
+            Self::AddGuarantee { .. }
+            | Self::ReleaseGuarantee { .. }
+            | Self::CallGuarantee { .. }
+            | Self::PutCollateral { .. }
+            | Self::PledgeCollateral { .. }
+            | Self::ReleaseCollateral { .. }
+            | Self::SetGroup { .. }
+            | Self::SecureByGroup { .. }
+            | Self::CallGroup { .. } => true,
             Self::Disburse { .. }
             | Self::Repay { .. }
             | Self::WriteOff { .. }
-            | Self::ReleaseGuarantee { .. }
-            | Self::PutCollateral { .. }
-            | Self::ReleaseCollateral { .. }
-            | Self::SecureByGroup { .. }
-            | Self::CallGroup { .. }
-            | Self::SetCoverPolicy { .. } => &[],
+            | Self::SetCoverPolicy { .. }
+            | Self::Message(_) => false,
         }
     }
 }

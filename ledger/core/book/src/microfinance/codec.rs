@@ -3,6 +3,8 @@
 use super::action::{CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action};
 use super::amortisation::Amortisation;
 use super::register::Microfinance;
+use super::remote::codec::{read_link, write_link};
+use super::remote::{RemoteSecurity, SecurityMessage};
 use super::security::{Collateral, Group, Guarantee, LoanSecurity, VALUATIONS_MAX};
 use super::takings::{PeriodPaid, TakingsLoan};
 use super::takings_account::{Interval, Refund};
@@ -117,6 +119,10 @@ impl Writer {
                 self.tagged_ids(13, &[*product_id]);
                 write_policy(self, policy);
             }
+            Action::Message(message) => {
+                self.u8(14);
+                message.write(self);
+            }
         }
     }
 }
@@ -160,6 +166,7 @@ impl Reader<'_> {
             11 => Action::SecureByGroup { loan_id: self.u128()? },
             12 => Action::CallGroup { id: self.u128()?, loan_id: self.u128()? },
             13 => Action::SetCoverPolicy { product_id: self.u128()?, policy: read_policy(self)? },
+            14 => Action::Message(Box::new(SecurityMessage::read(self)?)),
             _ => return None,
         })
     }
@@ -361,6 +368,12 @@ impl Microfinance {
             writer.day(*day);
             writer.u128(*id);
         }
+        writer.map(&self.called_repayments, |writer, (event, (link, amount))| {
+            writer.u128(*event);
+            write_link(writer, link);
+            write_money(writer, &[*amount]);
+        });
+        self.remote.write(writer);
     }
 
     fn read_securities(&mut self, reader: &mut Reader<'_>) -> Option<()> {
@@ -384,13 +397,19 @@ impl Microfinance {
         })?;
         self.stale =
             (0..reader.u32()?).map(|_| Some((reader.day()?, reader.u128()?))).collect::<Option<_>>()?;
+        self.called_repayments =
+            reader.map(|reader| Some((reader.u128()?, (read_link(reader)?, read_money(reader)?))))?;
+        self.remote = RemoteSecurity::read(reader)?;
         for (leader, group) in &self.groups {
             self.leaders.extend(group.members.iter().map(|member| (*member, *leader)));
         }
         for (id, security) in &self.secured {
             self.guaranteed.extend(security.guarantees.keys().map(|guarantor| (*guarantor, *id)));
             for key in security.pledges.keys() {
-                self.collateral.get_mut(key)?.loans.insert(*id);
+                // An item on another shard is not in this register.
+                if let Some(item) = self.collateral.get_mut(key) {
+                    item.loans.insert(*id);
+                }
             }
             if let Some(leader) = &security.group {
                 self.groups.get_mut(leader)?.loans.insert(*id);

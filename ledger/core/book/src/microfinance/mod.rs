@@ -12,13 +12,14 @@
 //! them exactly. The control accounts hold the positions of all takings loans and all provision relief.
 //!
 //! **Limits.** The state is held in memory and is written in full to each checkpoint. A guarantor, the owner
-//! of collateral and the members of a group must be on the borrower's shard.
+//! of collateral or a member of a group on another shard is updated asynchronously; see `remote.rs`.
 
 mod action;
 pub(crate) mod amortisation;
 mod codec;
 pub(crate) mod cost;
 pub(crate) mod register;
+pub(crate) mod remote;
 pub(crate) mod security;
 mod status;
 pub(crate) mod takings;
@@ -28,6 +29,7 @@ pub mod view;
 
 pub use action::{CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction};
 pub use register::Microfinance;
+pub use remote::SecurityMessage;
 pub use status::MicrofinanceStatus;
 pub use terms::TakingsTerms;
 
@@ -43,6 +45,8 @@ pub const TAKINGS_REPAYMENT_CODE: u16 = 9_504;
 pub const TAKINGS_WRITE_OFF_CODE: u16 = 9_505;
 /// The code of a change in provisions at day-end, from ageing or from cover.
 pub const PROVISION_CODE: u16 = 9_506;
+/// The code of a guarantor's or group member's payment for a loan on another shard, and of its refund.
+pub const PARTY_PAYMENT_CODE: u16 = 9_507;
 
 /// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
 /// transfer, its own, and four for a repayment after it.

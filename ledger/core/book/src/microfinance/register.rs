@@ -1,6 +1,7 @@
 //! The state of takings loans and security, with its indexes. The indexes are rebuilt on restore.
 
 use super::action::{CoverPolicy, MicrofinanceAction};
+use super::remote::{PartyRole, RemoteSecurity, SecurityLink};
 use super::security::{Collateral, Group, ItemKey, LoanSecurity, pro_rata};
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
@@ -29,14 +30,17 @@ pub struct Microfinance {
     pub(crate) payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
     /// The secured loans whose provision relief day-end must recalculate at the start of a day.
     pub(crate) stale: BTreeSet<(Day, LoanId)>,
+    /// The party and the amount of each event of an ordinary loan that a call caused, for its reversal.
+    pub(crate) called_repayments: BTreeMap<u128, (SecurityLink, Money)>,
+    pub(crate) remote: RemoteSecurity,
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     flagged: Vec<u64>,
     pub(crate) by_id: BTreeMap<LoanId, LoanKey>,
     /// The takings loans by the day at whose start day-end processes them.
     pub(crate) calendar: BTreeSet<(Day, LoanKey)>,
-    /// The leader of each member's group.
-    pub(crate) leaders: BTreeMap<AccountId, AccountId>,
+    /// Each member of a group, with its leader. Concurrent changes on two shards can put a member in two groups.
+    pub(crate) leaders: BTreeSet<(AccountId, AccountId)>,
     /// The loans that each account guarantees.
     pub(crate) guaranteed: BTreeSet<(AccountId, LoanId)>,
 }
@@ -122,11 +126,23 @@ impl Microfinance {
         }
     }
 
+    /// Returns the leader of an account's group.
+    pub(crate) fn leader_of(&self, account: AccountId) -> Option<AccountId> {
+        let first = self.leaders.range((account, AccountId::ZERO)..).next();
+        first.filter(|(member, _)| *member == account).map(|(_, leader)| *leader)
+    }
+
+    /// Returns the members of the group that an account leads, the leader first.
+    pub(crate) fn members_of(&self, leader: AccountId) -> &[AccountId] {
+        self.groups.get(&leader).map_or(&[], |group| group.members.as_slice())
+    }
+
     /// Returns the amount pledged from an item for loans that are still owed.
     pub(crate) fn pledged(&self, key: ItemKey) -> Money {
         let loans = self.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
         let owed = loans.filter_map(|id| self.secured.get(id)).filter(|security| security.is_owed);
-        owed.filter_map(|security| security.pledges.get(&key).copied()).sum()
+        let remote = self.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(|one| one.applied.held);
+        owed.filter_map(|security| security.pledges.get(&key).copied()).chain(remote).sum()
     }
 
     /// Returns the cover from a pledge. If the item is worth less than its pledges, they share the loss.

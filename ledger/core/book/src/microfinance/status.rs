@@ -53,8 +53,6 @@ named! {
         NothingOverdue = 26, "nothing_overdue", "loan_id", "nothing is overdue on the loan";
         /// The guarantor or the group has no funds to collect.
         NothingToCall = 27, "nothing_to_call", "loan_id", "its guarantor or group has no funds to collect";
-        /// A party is on a shard other than the borrower's.
-        PartyOnAnotherShard = 28, "party_on_another_shard", "account_id", "guarantors, owners of collateral and group members must be on the borrower's shard";
         /// The owner has no such item.
         CollateralNotFound = 30, "collateral_not_found", "collateral_id", "the owner has no such item in the loan's currency";
         /// The item's value is already pledged.

@@ -4,5 +4,6 @@ mod bank;
 mod model;
 mod published;
 mod random;
+mod remote;
 mod sales;
 mod security;

@@ -15,7 +15,7 @@ const BO: u128 = 3;
 const CHEN: u128 = 4;
 const LOAN: u128 = 100;
 
-fn loan_event(bank: &mut Bank, loan_id: u128, act: LoanAction) -> &'static str {
+pub(super) fn loan_event(bank: &mut Bank, loan_id: u128, act: LoanAction) -> &'static str {
     let order = LoanOrder { id: bank.next_id(), loan_id, effective_on: BusinessDate::default(), act };
     let reply = bank.apply(&Command::Loans(&LoanCommand::Orders(vec![order]).encode()));
     let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("unexpected reply") };
@@ -23,7 +23,7 @@ fn loan_event(bank: &mut Bank, loan_id: u128, act: LoanAction) -> &'static str {
 }
 
 /// Disburses 10,000.00 without interest, due in ten parts every 30 days.
-fn disburse_ordinary(bank: &mut Bank, account: u128, loan_id: u128) -> &'static str {
+pub(super) fn disburse_ordinary(bank: &mut Bank, account: u128, loan_id: u128) -> &'static str {
     let period = Some(Period { unit: PeriodUnit::Day, every: 30 });
     let opening = Opening {
         product_id: PRODUCT,
@@ -56,7 +56,7 @@ fn pledge(loan_id: u128, amount: u128) -> Action {
     }
 }
 
-fn policy() -> Action {
+pub(super) fn policy() -> Action {
     let policy = CoverPolicy { guarantee: percent("100"), collateral: percent("50"), group: percent("20") };
     Action::SetCoverPolicy { product_id: PRODUCT, policy }
 }
@@ -200,7 +200,7 @@ fn after_a_split_only_the_borrowers_shard_runs_a_loan() {
         assert_eq!(shard.book.audit_microfinance(), Vec::<String>::new());
         let repaid: Vec<i128> = shard.book.takings_loans().map(|loan| loan.repaid.get()).collect();
         if side == Side::Child {
-            assert_eq!((repaid, shard.submit(ANNA, call(1))), (vec![63_333], "party_on_another_shard"));
+            assert_eq!((repaid, shard.submit(ANNA, call(1))), (vec![63_333], "nothing_overdue"));
         } else {
             assert_eq!((repaid, shard.held(BO)), (vec![], 400_000));
         }

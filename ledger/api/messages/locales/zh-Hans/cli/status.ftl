@@ -139,7 +139,6 @@ cli-status-security_has_different_amount = 与现有担保的金额不同，请�
 cli-status-too_many_securities = 一笔贷款最多 30 名保证人和 30 项抵押
 cli-status-nothing_overdue = 此贷款没有逾期金额
 cli-status-nothing_to_call = 保证人或联保小组没有可扣收的资金
-cli-status-party_on_another_shard = 保证人、押品所有人和小组成员须与借款人在同一分片
 cli-status-collateral_not_found = 所有人没有此编号且币种与贷款相同的押品
 cli-status-collateral_over_pledged = 超过押品价值扣除其他抵押后的余额
 cli-status-collateral_has_different_kind = 与已登记押品的种类不同

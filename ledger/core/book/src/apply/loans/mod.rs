@@ -148,7 +148,7 @@ impl Book {
                     let product_id = plan.product_id;
                     let has_posted = self.tail.next_number() > records;
                     self.record_event(operation, plan, timestamp);
-                    self.update_security(operation.loan_id);
+                    self.update_security_after(operation);
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }

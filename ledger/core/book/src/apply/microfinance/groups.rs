@@ -1,116 +1,105 @@
 //! Applies joint-liability groups: each member is liable for the overdue amounts of the loans that the group
-//! secures.
+//! secures. A book knows only its own members' accounts and loans; the other shards check theirs beforehand.
 
+use super::lookups::Exposure;
 use super::{Applied, require};
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
-use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::customer;
-use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::MicrofinanceStatus as Status;
 use crate::microfinance::security::Group;
-use crate::prefetch::Prefetch;
-use crate::quantity::{AccountId, AccountSlot, Timestamp};
+use crate::quantity::{AccountId, LedgerCode};
 use std::collections::BTreeSet;
 
-/// Divides an amount equally. The part that a member cannot pay is divided among those with more funds.
-fn divide(mut amount: Money, mut funds: Vec<(Money, AccountSlot)>) -> Vec<(AccountSlot, Money)> {
-    funds.sort_by_key(|(available, _)| *available);
-    let mut remaining = i128::try_from(funds.len()).unwrap_or(i128::MAX);
-    let mut parts = Vec::new();
-    for (available, slot) in funds {
-        let part = Money::new(amount.get().checked_div(remaining).unwrap_or(0)).min(available);
-        amount -= part;
-        remaining = remaining.saturating_sub(1);
-        parts.extend(part.is_positive().then_some((slot, part)));
-    }
-    parts
-}
-
 impl Book {
+    /// Iterates over the loans in this book that a group secures.
+    fn group_loans(&self, leader: AccountId) -> impl Iterator<Item = Exposure> + '_ {
+        let loans = self.microfinance.groups.get(&leader).into_iter().flat_map(|group| &group.loans);
+        loans.filter_map(move |id| self.exposure(*id).filter(|loan| self.is_local(loan.account_id)))
+    }
+
+    /// Checks that an account in this book can be in a leader's group.
+    pub(super) fn check_member(
+        &self,
+        leader: AccountId,
+        member: AccountId,
+        ledger: LedgerCode,
+    ) -> Result<(), Status> {
+        let slot = self.eligible_account(member).ok();
+        slot.filter(|slot| self.accounts.get(*slot).ledger == ledger).ok_or(Status::MemberNotFound)?;
+        let is_free = self.microfinance.leader_of(member).is_none_or(|other| other == leader);
+        if is_free { Ok(()) } else { Err(Status::MemberIsInAGroup) }
+    }
+
+    pub(super) fn check_group_is_repaid(&self, leader: AccountId) -> Result<(), Status> {
+        let is_owed = self.group_loans(leader).any(|loan| loan.debt.is_positive());
+        if is_owed { Err(Status::GroupHasLoans) } else { Ok(()) }
+    }
+
+    pub(super) fn check_group_is_current(&self, leader: AccountId) -> Result<(), Status> {
+        let is_overdue = self.group_loans(leader).any(|loan| loan.overdue.is_positive());
+        if is_overdue { Err(Status::GroupInArrears) } else { Ok(()) }
+    }
+
     pub(super) fn set_group(&mut self, leader: AccountId, others: &[AccountId]) -> Applied {
         let ledger = self.accounts.get(self.eligible_account(leader)?).ledger;
         let members: Vec<AccountId> =
             if others.is_empty() { Vec::new() } else { [leader].iter().chain(others).copied().collect() };
-        let existing = self.microfinance.groups.get(&leader).cloned().unwrap_or_default();
-        require(existing.members != members, AgreementStatus::Exists)?;
+        let previous = self.microfinance.members_of(leader).to_vec();
+        require(previous != members, AgreementStatus::Exists)?;
         let mut customers = BTreeSet::new();
         for member in &members {
-            let slot = self.eligible_account(*member).ok();
-            require(
-                slot.is_some_and(|slot| self.accounts.get(slot).ledger == ledger),
-                Status::MemberNotFound,
-            )?;
-            let is_free = self.microfinance.leaders.get(member).is_none_or(|other| *other == leader);
-            require(is_free && customers.insert(customer(*member)), Status::MemberIsInAGroup)?;
+            if !self.is_confirmed_remote(*member) {
+                self.check_member(leader, *member, ledger)?;
+            }
+            require(customers.insert(customer(*member)), Status::MemberIsInAGroup)?;
         }
-        let Group { members: previous, mut loans } = existing;
         if previous.iter().any(|member| !members.contains(member)) {
-            let is_owed = |id| self.microfinance.secured.get(id).is_some_and(|security| security.is_owed);
-            require(!loans.iter().any(is_owed), Status::GroupHasLoans)?;
+            self.check_group_is_repaid(leader)?;
+        }
+        self.publish_group(leader, &[previous.as_slice(), members.as_slice()].concat());
+        self.store_group(leader, members);
+        Ok(())
+    }
+
+    /// Replaces a group's members, the leader first. Without members, the group is dissolved.
+    pub(super) fn store_group(&mut self, leader: AccountId, members: Vec<AccountId>) {
+        let owed = self.group_loans(leader).filter(|loan| loan.debt.is_positive());
+        let owed: BTreeSet<LoanId> = owed.map(|loan| loan.id).filter(|_| !members.is_empty()).collect();
+        let state = &mut self.microfinance;
+        let Group { members: previous, mut loans } = state.groups.remove(&leader).unwrap_or_default();
+        if previous.iter().any(|member| !members.contains(member)) {
             // A repaid loan can be owed again after a reversal, but not by members who have changed since.
-            for id in core::mem::take(&mut loans) {
-                if let Some(security) = self.microfinance.secured.get_mut(&id) {
+            for id in loans.difference(&owed) {
+                if let Some(security) = state.secured.get_mut(id) {
                     security.group = None;
                 }
             }
+            loans = owed;
         }
-        for member in &previous {
-            self.microfinance.leaders.remove(member);
+        for member in previous {
+            state.leaders.remove(&(member, leader));
         }
-        self.microfinance.leaders.extend(members.iter().map(|member| (*member, leader)));
-        if members.is_empty() {
-            self.microfinance.groups.remove(&leader);
-        } else {
-            self.microfinance.groups.insert(leader, Group { members, loans });
+        state.leaders.extend(members.iter().map(|member| (*member, leader)));
+        if !members.is_empty() {
+            state.groups.insert(leader, Group { members, loans });
         }
-        Ok(())
     }
 
     pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> Applied {
         let loan = self.loan_to_secure(ids)?;
-        let leader = *self.microfinance.leaders.get(&loan.account_id).ok_or(Status::GroupNotFound)?;
-        let group = self.microfinance.groups.get(&leader).ok_or(Status::GroupNotFound)?;
-        require(!group.loans.contains(&loan.id), AgreementStatus::Exists)?;
+        let leader = self.microfinance.leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
+        let is_secured = self.microfinance.secured.get(&loan.id).is_some_and(|one| one.group.is_some());
+        require(!is_secured, AgreementStatus::Exists)?;
         require(loan.debt.is_positive(), Status::NothingOwed)?;
-        require(
-            group.members.iter().all(|member| self.accounts.serves(*member)),
-            Status::PartyOnAnotherShard,
-        )?;
-        let is_overdue = |id: &LoanId| self.exposure(*id).is_some_and(|other| other.overdue.is_positive());
-        require(!group.loans.iter().chain([&loan.id]).any(is_overdue), Status::GroupInArrears)?;
+        require(!loan.overdue.is_positive(), Status::GroupInArrears)?;
+        self.check_group_is_current(leader)?;
         self.security_mut(&loan).group = Some(leader);
         if let Some(group) = self.microfinance.groups.get_mut(&leader) {
             group.loans.insert(loan.id);
         }
         self.update_security(loan.id);
         Ok(())
-    }
-
-    pub(super) fn call_group(
-        &mut self,
-        ids: (AccountId, LoanId),
-        (mut after, prefetch): (Timestamp, &Prefetch),
-    ) -> Applied {
-        let loan = self.loan_to_secure(ids)?;
-        let leader = self.microfinance.secured.get(&loan.id).and_then(|security| security.group);
-        let group =
-            leader.and_then(|leader| self.microfinance.groups.get(&leader)).ok_or(Status::GroupNotFound)?;
-        require(loan.overdue.is_positive(), Status::NothingOverdue)?;
-        let others = group.members.iter().filter(|member| **member != loan.account_id);
-        let slots = others.filter_map(|member| self.accounts.slot_of(*member));
-        let funds = slots.map(|slot| (self.free_funds(slot, Money::ZERO), slot)).collect();
-        let mut result = Err(Status::NothingToCall.into());
-        for (slot, amount) in divide(loan.overdue, funds) {
-            let collected = self.collect_from_party(&loan, (slot, amount), (after, prefetch));
-            after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
-            if collected.is_ok() {
-                self.security_mut(&loan).group_called += amount;
-            }
-            // The call has succeeded once any member has paid.
-            result = result.or(collected);
-        }
-        result
     }
 }

@@ -9,7 +9,8 @@ use crate::loan::product::ProductId;
 use crate::loan::view::LoanState;
 use crate::microfinance::Microfinance;
 use crate::microfinance::register::LoanKey;
-use crate::microfinance::security::{Guarantee, ItemKey, LoanSecurity};
+use crate::microfinance::remote::{LinkRequest, PartyCommitment, PartyRole, SecurityLink};
+use crate::microfinance::security::{ItemKey, LoanSecurity};
 use crate::microfinance::takings::percent_of;
 use crate::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
@@ -34,6 +35,13 @@ pub(super) struct Exposure {
     pub(super) is_written_off: bool,
     /// The days past due, the class, the stage, and whether the loan is in non-accrual.
     pub(super) classification: (u32, Class, u8, bool),
+}
+
+impl Exposure {
+    /// Returns the link between this loan and a party.
+    pub(super) const fn link(&self, party: AccountId, role: PartyRole) -> SecurityLink {
+        SecurityLink { loan_id: self.id, party, role, borrower: self.account_id, product_id: self.product_id }
+    }
 }
 
 impl Book {
@@ -156,23 +164,38 @@ impl Book {
         })
     }
 
-    /// Returns the amount on hold for a guarantee, or zero if the guarantor has moved to another shard.
-    fn held_for(&self, guarantor: AccountId, loan_id: LoanId, guarantee: &Guarantee) -> Money {
+    /// Returns the part of a guarantor's liability that is on hold in this book.
+    fn held_locally(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
         let restrictions = self.accounts.slot_of(guarantor).and_then(|slot| self.purposes.get(slot));
         let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id));
-        Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(guarantee.held.to_amount().get()))
+        Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(liability.to_amount().get()))
     }
 
-    /// Returns the part of a guarantee's hold that the account's balance covers after all other holds.
-    pub(super) fn callable(&self, guarantor: AccountId, loan_id: LoanId, guarantee: &Guarantee) -> Money {
-        let held = self.held_for(guarantor, loan_id, guarantee);
+    /// Returns the part of that hold that the account's balance covers after all other holds.
+    pub(super) fn callable_locally(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+        let held = self.held_locally(guarantor, loan_id, liability);
         self.accounts.slot_of(guarantor).map_or(Money::ZERO, |slot| held.min(self.free_funds(slot, held)))
+    }
+
+    /// Returns the amount that a party on another shard last reported as available.
+    fn reported(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
+        let LoanSecurity { borrower, product_id, .. } = *self.microfinance.secured.get(&loan_id)?;
+        self.microfinance.remote.state(&SecurityLink { loan_id, party, role, borrower, product_id }).available
+    }
+
+    /// Returns the part of a guarantor's liability that their held savings cover, on whichever shard they are.
+    pub(super) fn callable(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+        if self.is_local(guarantor) {
+            return self.callable_locally(guarantor, loan_id, liability);
+        }
+        self.reported(loan_id, guarantor, PartyRole::Guarantor).unwrap_or(liability).min(liability)
     }
 
     /// Returns a loan's cover from guarantees and from collateral.
     fn cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
         let guarantees = security.guarantees.iter();
-        let held = guarantees.map(|(guarantor, guarantee)| self.callable(*guarantor, id, guarantee)).sum();
+        let held =
+            guarantees.map(|(guarantor, guarantee)| self.callable(*guarantor, id, guarantee.held)).sum();
         let pledges = security.pledges.keys().filter_map(|key| self.pledge_view(id, *key));
         (held, pledges.map(|pledge| pledge.cover).sum())
     }
@@ -186,9 +209,7 @@ impl Book {
             return Money::ZERO;
         };
         let (held, pledged) = self.cover(loan.id, security);
-        let group = security.group.and_then(|leader| state.groups.get(&leader));
-        let is_liable = |member: &AccountId| *member != loan.account_id && self.accounts.serves(*member);
-        let has_group = group.is_some_and(|group| group.members.iter().any(is_liable));
+        let has_group = security.group.is_some();
         let by_group = if has_group { percent_of(loan.principal, policy.group) } else { Money::ZERO };
         (percent_of(held, policy.guarantee) + percent_of(pledged, policy.collateral) + by_group)
             .min(loan.principal)
@@ -200,17 +221,42 @@ impl Book {
             loan_id,
             guarantor_account_id: guarantor,
             amount: guarantee.amount,
-            held: self.held_for(guarantor, loan_id, guarantee),
+            held: if self.is_local(guarantor) {
+                self.held_locally(guarantor, loan_id, guarantee.held)
+            } else {
+                self.callable(guarantor, loan_id, guarantee.held)
+            },
             called: guarantee.called,
+        })
+    }
+
+    /// Describes a guarantee for a loan on another shard.
+    fn remote_guarantee_view(&self, PartyCommitment { link, applied }: &PartyCommitment) -> GuaranteeView {
+        let LinkRequest { amount, held, paid: called, .. } = *applied;
+        let held = self.held_locally(link.party, link.loan_id, held);
+        GuaranteeView { loan_id: link.loan_id, guarantor_account_id: link.party, amount, held, called }
+    }
+
+    /// Iterates over an item's pledges for loans on other shards.
+    fn remote_pledge_views(&self, key: ItemKey) -> impl Iterator<Item = PledgeView> + '_ {
+        self.microfinance.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(move |one| PledgeView {
+            loan_id: one.link.loan_id,
+            owner_account_id: key.0,
+            collateral_id: key.1,
+            amount: one.applied.amount,
+            cover: self.microfinance.pledge_cover(key, one.applied.held),
         })
     }
 
     fn pledge_view(&self, loan_id: LoanId, key: ItemKey) -> Option<PledgeView> {
         let security = self.microfinance.secured.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
-        // After a shard split, only the owner's shard knows the item's value.
-        let counts = security.is_owed && self.accounts.serves(key.0);
-        let cover = if counts { self.microfinance.pledge_cover(key, amount) } else { Money::ZERO };
+        let cover = if security.is_owed {
+            let reported = self.reported(loan_id, key.0, PartyRole::Owner(key.1));
+            reported.unwrap_or_else(|| self.microfinance.pledge_cover(key, amount)).min(amount)
+        } else {
+            Money::ZERO
+        };
         Some(PledgeView { loan_id, owner_account_id: key.0, collateral_id: key.1, amount, cover })
     }
 
@@ -241,21 +287,32 @@ impl Book {
         let (state, slot) = (&self.microfinance, self.accounts.slot_of(account_id)?);
         let own = (account_id, 0)..=(account_id, u128::MAX);
         let guarantees = state.guaranteed.range(own.clone());
-        let collateral = state.collateral.range(own).map(|(key, item)| CollateralView {
-            collateral_id: key.1,
-            kind: item.kind,
-            value: item.value(),
-            pledged: state.pledged(*key),
-            valuations: item.valuations.clone(),
-            pledges: item.loans.iter().filter_map(|id| self.pledge_view(*id, *key)).collect(),
+        let remote = state.remote.commitments_of(account_id, PartyRole::Guarantor);
+        let mut guarantees: Vec<GuaranteeView> = (guarantees
+            .filter_map(|(_, id)| self.guarantee_view(*id, account_id)))
+        .chain(remote.map(|commitment| self.remote_guarantee_view(commitment)))
+        .collect();
+        guarantees.sort_by_key(|guarantee| guarantee.loan_id);
+        let collateral = state.collateral.range(own).map(|(key, item)| {
+            let local = item.loans.iter().filter_map(|id| self.pledge_view(*id, *key));
+            let mut pledges: Vec<PledgeView> = local.chain(self.remote_pledge_views(*key)).collect();
+            pledges.sort_by_key(|pledge| pledge.loan_id);
+            CollateralView {
+                collateral_id: key.1,
+                kind: item.kind,
+                value: item.value(),
+                pledged: state.pledged(*key),
+                valuations: item.valuations.clone(),
+                pledges,
+            }
         });
-        let group = state.leaders.get(&account_id).and_then(|leader| state.groups.get(leader));
+        let members = state.leader_of(account_id).map(|leader| state.members_of(leader).to_vec());
         Some(AccountSecurityView {
             account_id,
             ledger: self.accounts.get(slot).ledger,
-            guarantees: guarantees.filter_map(|(_, id)| self.guarantee_view(*id, account_id)).collect(),
+            guarantees,
             collateral: collateral.collect(),
-            group_members: group.map(|group| group.members.clone()).unwrap_or_default(),
+            group_members: members.unwrap_or_default(),
         })
     }
 }

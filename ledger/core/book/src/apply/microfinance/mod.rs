@@ -1,10 +1,12 @@
 //! Applies operations on takings loans and security. Each is checked completely before anything is written.
 
 mod audit;
+mod calls;
 mod day_end;
 mod groups;
 mod lookups;
 mod posting;
+mod remote;
 mod sales;
 mod security;
 mod takings;
@@ -90,8 +92,6 @@ impl Book {
         after: Timestamp,
         prefetch: &Prefetch,
     ) -> Applied {
-        let is_local = action.parties().iter().all(|party| self.accounts.serves(*party));
-        require(is_local, MicrofinanceStatus::PartyOnAnotherShard)?;
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
                 self.disburse_takings_loan(account, (*loan_id, *product_id), terms, after)
@@ -122,6 +122,11 @@ impl Book {
             Action::SecureByGroup { loan_id } => self.secure_by_group((account, *loan_id)),
             Action::CallGroup { loan_id, .. } => self.call_group((account, *loan_id), (after, prefetch)),
             Action::SetCoverPolicy { product_id, policy } => self.set_cover_policy(*product_id, *policy),
+            Action::Message(message) => {
+                self.receive_security_message(account, message, (after, prefetch));
+                // History has the operation that caused the message, so the message itself is not recorded.
+                Err(AgreementStatus::Exists)
+            }
         }
     }
 }

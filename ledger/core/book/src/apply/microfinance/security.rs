@@ -4,21 +4,19 @@ use super::lookups::Exposure;
 use super::takings::positive;
 use super::{Applied, check_id, require};
 use crate::agreement::status::AgreementStatus;
-use crate::bank_ids::{Originator, bank_id};
 use crate::book::Book;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanId, LoanOrder};
+use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
 use crate::loan::register::customer;
 use crate::loan::status::LoanStatus;
-use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::microfinance::remote::{PartyRole, SecurityLink};
 use crate::microfinance::security::{
     Collateral, Guarantee, ItemKey, LoanSecurity, SECURITIES_MAX, VALUATIONS_MAX,
 };
 use crate::microfinance::{CollateralKind, CoverPolicy, MicrofinanceStatus as Status};
-use crate::prefetch::Prefetch;
 use crate::purpose::register::HOLDS_MAX;
-use crate::quantity::{AccountId, AccountSlot, Amount, BusinessDate, Timestamp};
+use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_terms::Day;
 use std::collections::BTreeSet;
 
@@ -62,16 +60,21 @@ impl Book {
         }
         // The other loans that an item secures share its value with this one.
         let items = security.pledges.keys().copied().filter(|_| was_owed != debt.is_positive());
-        for item in items.collect::<Vec<ItemKey>>() {
+        let items: Vec<ItemKey> = items.collect();
+        let links = security.links(id);
+        for item in items {
             self.schedule_relief_for_item(item);
         }
         for (guarantor, change) in changes {
             self.change_hold(guarantor, id, change);
         }
+        for link in links {
+            self.update_link(link);
+        }
         self.schedule_relief(id, self.tomorrow());
     }
 
-    fn tomorrow(&self) -> Day {
+    pub(super) fn tomorrow(&self) -> Day {
         self.loans.today().plus_days(1).unwrap_or(Day::MAX)
     }
 
@@ -83,23 +86,64 @@ impl Book {
         }
     }
 
-    fn schedule_relief_for_item(&mut self, key: ItemKey) {
+    pub(super) fn schedule_relief_for_item(&mut self, key: ItemKey) {
+        if self.is_local(key.0) {
+            self.microfinance.remote.revalue(key);
+        }
         let day = self.tomorrow();
         let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
         self.microfinance.stale.extend(loans.map(|id| (day, *id)));
     }
 
-    /// Changes a guarantee's hold by a difference, so that a part that the bank released stays released. After
-    /// a shard split, the guarantor may be on another shard, where the hold no longer follows the loan.
-    fn change_hold(&mut self, guarantor: AccountId, loan_id: LoanId, change: Money) {
+    /// Changes a guarantee's hold by a difference, so that a part that the bank released stays released. Does
+    /// nothing for a guarantor on another shard.
+    pub(super) fn change_hold(&mut self, guarantor: AccountId, loan_id: LoanId, change: Money) {
         let Some(slot) = self.accounts.slot_of(guarantor).filter(|_| !change.is_zero()) else { return };
         self.update_agreements(slot, |restrictions| {
+            if restrictions.holds.len() >= HOLDS_MAX && !restrictions.holds.contains_key(&loan_id) {
+                return;
+            }
             let hold = restrictions.holds.entry(loan_id).or_default();
             hold.amount = Amount::new(hold.amount.get().saturating_add_signed(change.get()));
             if hold.amount.is_zero() {
                 restrictions.holds.remove(&loan_id);
             }
         });
+    }
+
+    /// Checks that an account in this book can guarantee an amount.
+    pub(super) fn check_guarantor(
+        &self,
+        link: &SecurityLink,
+        ledger: LedgerCode,
+        amount: Money,
+    ) -> Result<(), Status> {
+        let slot = self.eligible_account(link.party).ok();
+        let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == ledger);
+        let slot = slot.ok_or(Status::GuarantorNotFound)?;
+        let holds = self.purposes.get(slot).map(|restrictions| &restrictions.holds);
+        if customer(link.party) == customer(link.borrower) {
+            Err(Status::GuarantorIsTheBorrower)
+        } else if holds.is_some_and(|holds| holds.len() >= HOLDS_MAX || holds.contains_key(&link.loan_id)) {
+            Err(Status::GuarantorCannotBeHeld)
+        } else if amount > self.free_funds(slot, Money::ZERO) {
+            Err(Status::ExceedsFreeFunds)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks that an item in this book can secure a further amount.
+    pub(super) fn check_item(&self, key: ItemKey, ledger: LedgerCode, amount: Money) -> Result<(), Status> {
+        let has_same_ledger =
+            self.accounts.slot_of(key.0).is_some_and(|slot| self.accounts.get(slot).ledger == ledger);
+        let item = self.microfinance.collateral.get(&key).filter(|_| has_same_ledger);
+        let value = item.ok_or(Status::CollateralNotFound)?.value();
+        if self.microfinance.pledged(key) + amount > value {
+            Err(Status::CollateralOverPledged)
+        } else {
+            Ok(())
+        }
     }
 
     pub(super) fn add_guarantee(
@@ -115,18 +159,13 @@ impl Book {
             return Err(AgreementStatus::Exists);
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;
-        let slot = self.eligible_account(guarantor).ok();
-        let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == loan.ledger);
-        let slot = slot.ok_or(Status::GuarantorNotFound)?;
-        require(customer(guarantor) != customer(loan.account_id), Status::GuarantorIsTheBorrower)?;
+        if !self.is_confirmed_remote(guarantor) {
+            self.check_guarantor(&loan.link(guarantor, PartyRole::Guarantor), loan.ledger, amount)?;
+        }
         require(
             guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_MAX),
             Status::TooMuchSecurity,
         )?;
-        let holds = self.purposes.get(slot).map(|restrictions| &restrictions.holds);
-        let can_be_held = holds.is_none_or(|holds| holds.len() < HOLDS_MAX && !holds.contains_key(&loan.id));
-        require(can_be_held, Status::GuarantorCannotBeHeld)?;
-        require(amount <= self.free_funds(slot, Money::ZERO), Status::ExceedsFreeFunds)?;
         let guarantee =
             Guarantee { amount, liability: amount, debt: loan.debt, held: Money::ZERO, called: Money::ZERO };
         self.security_mut(&loan).guarantees.insert(guarantor, guarantee);
@@ -142,58 +181,9 @@ impl Book {
         let guarantee = guarantee.ok_or(Status::GuaranteeNotFound)?;
         self.microfinance.guaranteed.remove(&(guarantor, loan.id));
         self.change_hold(guarantor, loan.id, -guarantee.held);
+        self.update_link(loan.link(guarantor, PartyRole::Guarantor));
         self.update_security(loan.id);
         Ok(())
-    }
-
-    pub(super) fn call_guarantee(
-        &mut self,
-        ids: (AccountId, LoanId),
-        guarantor: AccountId,
-        context: (Timestamp, &Prefetch),
-    ) -> Applied {
-        let loan = self.loan_to_secure(ids)?;
-        let security = self.microfinance.secured.get(&loan.id);
-        let before = security.and_then(|security| security.guarantees.get(&guarantor)).copied();
-        let (before, slot) = before.zip(self.accounts.slot_of(guarantor)).ok_or(Status::GuaranteeNotFound)?;
-        require(loan.overdue.is_positive(), Status::NothingOverdue)?;
-        let amount = loan.overdue.min(self.callable(guarantor, loan.id, &before));
-        require(amount.is_positive(), Status::NothingToCall)?;
-        self.collect_from_party(&loan, (slot, amount), context)?;
-        let debt = self.exposure(loan.id).map_or(Money::ZERO, |exposure| exposure.debt);
-        if let Some(guarantee) = self.security_mut(&loan).guarantees.get_mut(&guarantor) {
-            (guarantee.liability, guarantee.debt) = (before.held - amount, debt);
-            guarantee.called += amount;
-        }
-        self.update_security(loan.id);
-        Ok(())
-    }
-
-    /// Repays a loan of either kind from another customer's account. Uses the timestamps of one loan event.
-    pub(super) fn collect_from_party(
-        &mut self,
-        loan: &Exposure,
-        (payer, amount): (AccountSlot, Money),
-        (after, prefetch): (Timestamp, &Prefetch),
-    ) -> Applied {
-        if let Some(key) = self.microfinance.by_id.get(&loan.id).copied() {
-            self.collect_for_takings_loan(key, (payer, amount), after);
-            return Ok(());
-        }
-        let (account_id, amount) = (self.accounts.get(payer).id, amount.to_amount());
-        let mut operation = LoanOrder {
-            id: bank_id(Timestamp::new(after.get().saturating_add(1))).get(),
-            loan_id: loan.id,
-            effective_on: BusinessDate::new(self.loans.today().number()),
-            act: if loan.is_written_off {
-                LoanAction::Recover { account_id, amount }
-            } else {
-                LoanAction::Repay { account_id, amount, in_advance: None }
-            },
-        };
-        let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
-        let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
-        require(status == LoanStatus::Created, AgreementStatus::Loan(status))
     }
 
     pub(super) fn put_collateral(&mut self, key: ItemKey, kind: CollateralKind, value: Amount) -> Applied {
@@ -228,12 +218,10 @@ impl Book {
             return Err(AgreementStatus::Exists);
         }
         require(loan.debt.is_positive(), Status::NothingOwed)?;
-        let has_same_ledger =
-            self.accounts.slot_of(key.0).is_some_and(|slot| self.accounts.get(slot).ledger == loan.ledger);
-        let item = self.microfinance.collateral.get(&key).filter(|_| has_same_ledger);
-        let value = item.ok_or(Status::CollateralNotFound)?.value();
+        if !self.is_confirmed_remote(key.0) {
+            self.check_item(key, loan.ledger, amount)?;
+        }
         require(pledges.is_none_or(|pledges| pledges.len() < SECURITIES_MAX), Status::TooMuchSecurity)?;
-        require(self.microfinance.pledged(key) + amount <= value, Status::CollateralOverPledged)?;
         self.security_mut(&loan).pledges.insert(key, amount);
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.insert(loan.id);
@@ -250,6 +238,8 @@ impl Book {
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.remove(&loan.id);
         }
+        self.update_link(loan.link(key.0, PartyRole::Owner(key.1)));
+        self.schedule_relief(loan.id, self.tomorrow());
         Ok(())
     }
 

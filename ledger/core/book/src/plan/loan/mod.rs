@@ -12,7 +12,7 @@ use crate::bank_ids::{Originator, is_bank_id};
 use crate::behaviour::Behaviour;
 use crate::loan::allocation::InAdvance;
 use crate::loan::compact::CompactState;
-use crate::loan::control::Position;
+use crate::loan::control::{Position, Role, control_account};
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::money::Money;
@@ -207,7 +207,11 @@ impl Planner<'_> {
         if account.ledger != product.ledger {
             return Err(Status::AccountHasDifferentLedger);
         }
-        if self.loans.controls(account.id) {
+        // A guarantor on another shard pays through the clearing account.
+        let is_called = || {
+            self.initiator == Originator::Bank && account.id == control_account(product.id, Role::Clearing)
+        };
+        if self.loans.controls(account.id) && !is_called() {
             return Err(Status::AccountIsAControlAccount);
         }
         if account.flags.contains(AccountFlags::CLOSED) {

@@ -1,0 +1,135 @@
+//! Delivers the messages with which shards keep guarantees, pledges and groups in step.
+//!
+//! Each book has an outbox, which it empties when the replies arrive. A gateway delivers the messages that its
+//! client's operation caused. Each shard's leader delivers all others: those that repayments and day-end cause,
+//! and those that a gateway left behind.
+//!
+//! **Invariant.** The courier has no state, and books ignore repeated and outdated messages. Any number of nodes
+//! can therefore deliver the same message, and any of them can stop at any point.
+
+use super::router::Router;
+use crate::entry_batch::PackedCommand;
+use crate::error::ServeError;
+use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::shard::caller::Caller;
+use crate::shard::kind;
+use crate::shard::new_ids::Owner;
+use crate::shard::proposer::Proposer;
+use bytes::Bytes;
+use fen_book::Behaviour;
+use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How often a leader checks its shard's outbox.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// The time for one delivery of an outbox. The next one continues with the messages that are left.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of messages in one command.
+const MESSAGES_MAX: usize = 256;
+
+/// Runs until the node stops.
+pub(crate) async fn run(router: Router) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        let directory = router.directory();
+        if directory.shards.len() > 1
+            && Behaviour::new(directory.behaviour).supports_microfinance()
+            && router.read_only_reason().is_none()
+        {
+            let proposers = router.proposers();
+            let led = proposers.iter().filter(|proposer| proposer.group().status().is_leader);
+            join_all(led.map(|proposer| deliver_outbox(&router, proposer))).await;
+        }
+    }
+}
+
+async fn deliver_outbox(router: &Router, proposer: &Proposer) {
+    // A stale outbox is safe to deliver, so the read needs no quorum.
+    let outbox = proposer.group().read_local(|machine| machine.shard().book().security_outbox());
+    let Ok(messages) = outbox.await else { return };
+    if let Err(error) = deliver(router, messages, Instant::now() + DELIVERY_TIMEOUT).await {
+        tracing::debug!(shard = proposer.group().id().0, %error, "security messages will be sent again");
+    }
+}
+
+/// Delivers messages and their replies. A shard that fails does not keep messages from reaching the others.
+pub(crate) async fn deliver(
+    router: &Router,
+    messages: Vec<AgreementOrder>,
+    deadline: Instant,
+) -> Result<(), ServeError> {
+    let deliveries = by_shard(router, messages).into_iter().map(|(group, messages)| async move {
+        for chunk in messages.chunks(MESSAGES_MAX) {
+            submit_to(router, group, chunk, deadline).await?;
+            submit(router, replies_from(router, group, chunk, deadline).await?, deadline).await?;
+        }
+        Ok::<(), ServeError>(())
+    });
+    join_all(deliveries).await.into_iter().collect()
+}
+
+/// Returns the replies of the shards that the operations are addressed to, without applying anything.
+pub(crate) async fn query(
+    router: &Router,
+    operations: Vec<AgreementOrder>,
+    deadline: Instant,
+) -> Result<Vec<AgreementOrder>, ServeError> {
+    let parts = by_shard(router, operations);
+    let queries = parts.iter().map(|(group, operations)| replies_from(router, *group, operations, deadline));
+    let replies: Result<Vec<Vec<AgreementOrder>>, ServeError> = join_all(queries).await.into_iter().collect();
+    Ok(replies?.concat())
+}
+
+/// Applies messages on the shards that they are addressed to.
+pub(crate) async fn submit(
+    router: &Router,
+    messages: Vec<AgreementOrder>,
+    deadline: Instant,
+) -> Result<(), ServeError> {
+    for (group, messages) in by_shard(router, messages) {
+        submit_to(router, group, &messages, deadline).await?;
+    }
+    Ok(())
+}
+
+fn by_shard(router: &Router, operations: Vec<AgreementOrder>) -> BTreeMap<GroupId, Vec<AgreementOrder>> {
+    let directory = router.directory();
+    let mut parts: BTreeMap<GroupId, Vec<AgreementOrder>> = BTreeMap::new();
+    for operation in operations {
+        parts.entry(directory.shard_of_owner(Owner::of(operation.account_id))).or_default().push(operation);
+    }
+    parts
+}
+
+fn encode(operations: &[AgreementOrder]) -> Bytes {
+    Bytes::from(AgreementCommand::Orders(operations.to_vec()).encode())
+}
+
+async fn submit_to(
+    router: &Router,
+    group: GroupId,
+    messages: &[AgreementOrder],
+    deadline: Instant,
+) -> Result<(), ServeError> {
+    let request = PeerRequest::Submit(PackedCommand { kind: kind::AGREEMENTS, body: encode(messages) });
+    Arc::new(Caller::cluster()).scope(router.request(group, &request, deadline)).await.map(drop)
+}
+
+async fn replies_from(
+    router: &Router,
+    group: GroupId,
+    operations: &[AgreementOrder],
+    deadline: Instant,
+) -> Result<Vec<AgreementOrder>, ServeError> {
+    let request = PeerRequest::Read(ShardQuestion::SecurityReplies(encode(operations)));
+    let response = Arc::new(Caller::cluster()).scope(router.request(group, &request, deadline)).await?;
+    let Ok(AgreementCommand::Orders(replies)) = AgreementCommand::decode(&response.bytes) else {
+        return Err(ServeError::Unavailable("a shard returned malformed security messages".to_owned()));
+    };
+    Ok(replies)
+}

@@ -1,0 +1,27 @@
+//! The query with which a node exchanges messages about guarantees, pledges and groups between shards.
+
+use super::ShardReader;
+use crate::error::ServeError;
+use bytes::Bytes;
+use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementCommand, AgreementOrder};
+
+impl ShardReader<'_> {
+    /// Returns the book's replies to a list of operations, as another list.
+    pub(super) async fn security_replies(&self, command: Bytes) -> Result<Bytes, ServeError> {
+        let Ok(AgreementCommand::Orders(operations)) = AgreementCommand::decode(&command) else {
+            return Err(ServeError::Rejected("the query does not contain agreement operations".to_owned()));
+        };
+        let accounts = operations.iter().map(|operation| operation.account_id).collect();
+        let replies = self.read_for_accounts(accounts, move |books, _accounts| {
+            let book = books.shard().book();
+            operations
+                .iter()
+                .map(|operation| book.security_replies(operation))
+                .collect::<Option<Vec<Vec<AgreementOrder>>>>()
+        });
+        let mut replies = replies.await?.ok_or(ServeError::Busy)?.concat();
+        // Only an outbox can be longer, and it keeps what is not delivered.
+        replies.truncate(AGREEMENT_ORDERS_MAX);
+        Ok(Bytes::from(AgreementCommand::Orders(replies).encode()))
+    }
+}

@@ -1,0 +1,174 @@
+//! Calls guarantees and groups, and undoes a call whose repayment is reversed.
+//!
+//! A party on another shard pays through the product's clearing account, a moment after the call. Until then, the
+//! amount cannot be called again.
+
+use super::lookups::Exposure;
+use super::{Applied, require};
+use crate::agreement::status::AgreementStatus;
+use crate::bank_ids::{Originator, bank_id};
+use crate::book::Book;
+use crate::loan::control::{Role, control_account};
+use crate::loan::money::Money;
+use crate::loan::order::{LoanAction, LoanId, LoanOrder};
+use crate::loan::status::LoanStatus;
+use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
+use crate::microfinance::MicrofinanceStatus as Status;
+use crate::microfinance::remote::{PartyRole, SecurityLink};
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountId, BusinessDate, Timestamp};
+
+/// Divides an amount equally. The part that a member cannot pay is divided among those with more funds.
+fn divide(mut amount: Money, mut funds: Vec<(Money, SecurityLink)>) -> Vec<(SecurityLink, Money)> {
+    funds.sort_by_key(|(available, _)| *available);
+    let mut remaining = i128::try_from(funds.len()).unwrap_or(i128::MAX);
+    let mut parts = Vec::new();
+    for (available, link) in funds {
+        let part = Money::new(amount.get().checked_div(remaining).unwrap_or(0)).min(available);
+        amount -= part;
+        remaining = remaining.saturating_sub(1);
+        parts.extend(part.is_positive().then_some((link, part)));
+    }
+    parts
+}
+
+impl Book {
+    /// Returns the overdue amount that no call in flight covers.
+    fn uncalled_arrears(&self, loan: &Exposure) -> Result<Money, Status> {
+        let amount = loan.overdue - self.microfinance.remote.called(loan.id);
+        if amount.is_positive() { Ok(amount) } else { Err(Status::NothingOverdue) }
+    }
+
+    /// Returns a guarantor's current liability.
+    fn liability(&self, link: &SecurityLink) -> Option<Money> {
+        Some(self.microfinance.secured.get(&link.loan_id)?.guarantees.get(&link.party)?.held)
+    }
+
+    pub(super) fn call_guarantee(
+        &mut self,
+        ids: (AccountId, LoanId),
+        guarantor: AccountId,
+        context: (Timestamp, &Prefetch),
+    ) -> Applied {
+        let loan = self.loan_to_secure(ids)?;
+        let link = loan.link(guarantor, PartyRole::Guarantor);
+        let liability = self.liability(&link).ok_or(Status::GuaranteeNotFound)?;
+        let callable =
+            self.callable(guarantor, loan.id, liability) - self.microfinance.remote.state(&link).called;
+        let amount = self.uncalled_arrears(&loan)?.min(callable);
+        require(amount.is_positive(), Status::NothingToCall)?;
+        self.call_party(&loan, (link, amount), context)
+    }
+
+    pub(super) fn call_group(
+        &mut self,
+        ids: (AccountId, LoanId),
+        (mut after, prefetch): (Timestamp, &Prefetch),
+    ) -> Applied {
+        let loan = self.loan_to_secure(ids)?;
+        let leader = self.microfinance.secured.get(&loan.id).and_then(|security| security.group);
+        let members = self.microfinance.members_of(leader.ok_or(Status::GroupNotFound)?);
+        let funds_of = |member: &AccountId| {
+            let link = loan.link(*member, PartyRole::Member);
+            let state = self.microfinance.remote.state(&link);
+            let remote = (state.available.unwrap_or_default() - state.called).or_zero();
+            (self.accounts.slot_of(*member).map_or(remote, |slot| self.free_funds(slot, Money::ZERO)), link)
+        };
+        let funds = members.iter().filter(|member| **member != loan.account_id).map(funds_of).collect();
+        let mut result = Err(Status::NothingToCall.into());
+        for part in divide(self.uncalled_arrears(&loan)?, funds) {
+            // The call has succeeded once any member has paid.
+            result = result.or(self.call_party(&loan, part, (after, prefetch)));
+            after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+        }
+        result
+    }
+
+    fn call_party(
+        &mut self,
+        loan: &Exposure,
+        (link, amount): (SecurityLink, Money),
+        context: (Timestamp, &Prefetch),
+    ) -> Applied {
+        if self.is_local(link.party) {
+            return self.repay_from_party(loan, (link, amount), context);
+        }
+        self.call_remote_party(link, amount);
+        Ok(())
+    }
+
+    /// Repays a loan of either kind from a party's account, or from the clearing account if the party is on
+    /// another shard. Uses the timestamps of one loan event.
+    pub(super) fn repay_from_party(
+        &mut self,
+        loan: &Exposure,
+        (link, amount): (SecurityLink, Money),
+        (after, prefetch): (Timestamp, &Prefetch),
+    ) -> Applied {
+        let is_local = self.is_local(link.party);
+        let account_id = if is_local { link.party } else { control_account(loan.product_id, Role::Clearing) };
+        let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
+        let liability = self.liability(&link).unwrap_or_default();
+        let id = bank_id(Timestamp::new(after.get().saturating_add(1))).get();
+        if let Some(key) = self.microfinance.by_id.get(&loan.id).copied() {
+            self.collect_for_takings_loan(key, (payer, amount), after);
+        } else {
+            let act = if loan.is_written_off {
+                LoanAction::Recover { account_id, amount: amount.to_amount() }
+            } else {
+                LoanAction::Repay { account_id, amount: amount.to_amount(), in_advance: None }
+            };
+            let effective_on = BusinessDate::new(self.loans.today().number());
+            let mut operation = LoanOrder { id, loan_id: loan.id, effective_on, act };
+            let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
+            let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
+            require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
+            self.microfinance.called_repayments.insert(id, (link, amount));
+        }
+        self.record_clearing(link, amount);
+        self.record_call(link, liability, amount);
+        Ok(())
+    }
+
+    /// Records that a loan took an amount from the clearing account, or returned it if it is negative. Does nothing
+    /// for a party in this book.
+    fn record_clearing(&mut self, link: SecurityLink, amount: Money) {
+        if self.is_local(link.party) {
+            return;
+        }
+        self.microfinance.remote.links.entry(link).or_default().applied += amount;
+        if let Some(versions) = self.loans.products.get_mut(&link.product_id) {
+            versions.settled[Role::Clearing] += amount;
+        }
+    }
+
+    /// Records a party's payment, or its reversal if the amount is negative. `liability` is the guarantor's
+    /// liability before the loan changed.
+    fn record_call(&mut self, link: SecurityLink, liability: Money, amount: Money) {
+        let debt = self.exposure(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
+        let Some(security) = self.microfinance.secured.get_mut(&link.loan_id) else { return };
+        if link.role == PartyRole::Member {
+            security.group_called += amount;
+        } else if let Some(guarantee) = security.guarantees.get_mut(&link.party) {
+            // The bounds matter only if the guarantee was released and given again in between.
+            guarantee.called = (guarantee.called + amount).or_zero().min(guarantee.amount);
+            guarantee.liability = (liability - amount).or_zero().min(guarantee.amount - guarantee.called);
+            guarantee.debt = debt;
+        }
+        self.update_security(link.loan_id);
+    }
+
+    /// Updates a loan's security after an event. Reversing a called repayment refunds the party and restores their
+    /// liability.
+    #[inline]
+    pub(crate) fn update_security_after(&mut self, operation: &LoanOrder) {
+        if let LoanAction::Reverse { event_id } = &operation.act
+            && let Some((link, amount)) = self.microfinance.called_repayments.remove(event_id)
+        {
+            self.record_clearing(link, -amount);
+            self.record_call(link, self.liability(&link).unwrap_or_default(), -amount);
+            self.update_link(link);
+        }
+        self.update_security(operation.loan_id);
+    }
+}

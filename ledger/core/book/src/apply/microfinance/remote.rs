@@ -1,0 +1,163 @@
+//! Exchanges messages about security with other shards. `microfinance/remote.rs` describes the protocol.
+
+mod borrower;
+mod inquiries;
+mod party;
+
+use crate::agreement::command::{AgreementAction, AgreementOrder};
+use crate::book::Book;
+use crate::loan::order::LoanId;
+use crate::microfinance::remote::{CommitmentKey, PartyRole, SecurityLink, SecurityPayload as Payload};
+use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
+use crate::prefetch::Prefetch;
+use crate::quantity::{AccountId, BusinessDate, Timestamp};
+
+/// Builds the operation that delivers a message.
+fn envelope(from: AccountId, to: AccountId, payload: Payload) -> AgreementOrder {
+    let act = AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage { from, payload })));
+    AgreementOrder { account_id: to, effective_on: BusinessDate::default(), act }
+}
+
+fn verdict(result: Result<(), MicrofinanceStatus>) -> Payload {
+    result.map_or_else(Payload::Rejected, |()| Payload::Confirmed)
+}
+
+impl Book {
+    /// Returns whether this book has and serves an account.
+    pub(super) fn is_local(&self, account: AccountId) -> bool {
+        self.accounts.slot_of(account).is_some()
+    }
+
+    /// Returns whether another shard has confirmed that it has an account.
+    pub(super) fn is_confirmed_remote(&self, account: AccountId) -> bool {
+        !self.is_local(account) && self.microfinance.remote.confirmed.contains(&account)
+    }
+
+    /// Applies a message that is addressed to an account. One that is outdated or misdirected has no effect.
+    pub(super) fn receive_security_message(
+        &mut self,
+        to: AccountId,
+        SecurityMessage { from, payload }: &SecurityMessage,
+        context: (Timestamp, &Prefetch),
+    ) {
+        if !self.accounts.serves(to) || self.is_local(*from) {
+            return;
+        }
+        match payload {
+            Payload::Confirmed => {
+                self.microfinance.remote.confirmed.insert(*from);
+            }
+            Payload::Request(link, request) if (link.borrower, link.party) == (*from, to) => {
+                self.fulfil_request(*link, *request, context.0);
+            }
+            Payload::Report(link, report) if (link.party, link.borrower) == (*from, to) => {
+                self.receive_report(*link, *report, context);
+            }
+            Payload::Group(version, members) if members.first().is_none_or(|leader| leader == from) => {
+                let known = self.microfinance.remote.group_versions.entry(*from).or_default();
+                if *version > *known {
+                    *known = *version;
+                    self.store_group(*from, members.clone());
+                }
+            }
+            Payload::GroupStored(version) if *version >= self.group_version(to) => {
+                self.microfinance.remote.outdated_members.remove(&(to, *from));
+            }
+            Payload::Outbox(_)
+            | Payload::Inquiry(..)
+            | Payload::ArrearsInquiry(_)
+            | Payload::GroupInquiry { .. }
+            | Payload::Rejected(_)
+            | Payload::Request(..)
+            | Payload::Report(..)
+            | Payload::Group(..)
+            | Payload::GroupStored(_) => {}
+        }
+    }
+
+    /// Returns the replies to a message. For a client's operation, returns the inquiries that other shards must
+    /// confirm before it is submitted. Returns `None` if the operation's account has moved to another shard.
+    pub fn security_replies(&self, operation: &AgreementOrder) -> Option<Vec<AgreementOrder>> {
+        let to = Some(operation.account_id).filter(|account| self.accounts.serves(*account))?;
+        let Some(action) = operation.act.microfinance() else { return Some(Vec::new()) };
+        let Some(SecurityMessage { from, payload }) = action.message() else {
+            return Some(self.security_inquiries(to, action).unwrap_or_default());
+        };
+        let reply = match payload {
+            Payload::Outbox(loan_id) => return Some(self.outbox_of(to, *loan_id)),
+            Payload::Inquiry(link, amount) => verdict(self.check_party(link, *amount)),
+            Payload::ArrearsInquiry(leader) => verdict(self.check_group_is_current(*leader)),
+            Payload::GroupInquiry { ledger, is_member, has_leavers } => {
+                let may_join = if *is_member { self.check_member(*from, to, *ledger) } else { Ok(()) };
+                verdict(may_join.and(if *has_leavers { self.check_group_is_repaid(*from) } else { Ok(()) }))
+            }
+            Payload::Request(link, _) => Payload::Report(*link, self.link_report(link)),
+            Payload::Group(..) => Payload::GroupStored(self.group_version(*from)),
+            Payload::Confirmed | Payload::Rejected(_) | Payload::Report(..) | Payload::GroupStored(_) => {
+                return Some(Vec::new());
+            }
+        };
+        Some(vec![envelope(to, *from, reply)])
+    }
+
+    /// Returns all messages that other shards have not acknowledged. Each is an operation for the shard of its
+    /// account.
+    pub fn security_outbox(&self) -> Vec<AgreementOrder> {
+        let remote = &self.microfinance.remote;
+        let requests = remote.unacknowledged.iter().filter_map(|link| self.request_message(link));
+        let groups = remote.outdated_members.iter().filter_map(|accounts| self.group_message(*accounts));
+        requests
+            .chain(groups)
+            .chain(remote.revalued.iter().filter_map(|key| self.report_message(key)))
+            .collect()
+    }
+
+    /// Returns the part of the outbox that an operation on an account and a loan can have added.
+    fn outbox_of(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOrder> {
+        let remote = &self.microfinance.remote;
+        let links = remote.unacknowledged.range(SecurityLink::first_of(loan_id)..);
+        let links = links.take_while(|link| link.loan_id == loan_id);
+        let members = remote.outdated_members.range((account, AccountId::ZERO)..);
+        let members = members.take_while(|(leader, _)| *leader == account);
+        let pledges = remote.revalued.range((account, PartyRole::Guarantor, 0)..);
+        let pledges = pledges.take_while(|(owner, ..)| *owner == account);
+        (links.filter_map(|link| self.request_message(link)))
+            .chain(members.filter_map(|accounts| self.group_message(*accounts)))
+            .chain(pledges.filter_map(|key| self.report_message(key)))
+            .collect()
+    }
+
+    // After a split, both books have a copy of the outbox. Each sends only the messages of its own customers.
+
+    fn request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
+        let payload = Payload::Request(*link, self.microfinance.remote.state(link).request);
+        self.is_local(link.borrower).then(|| envelope(link.borrower, link.party, payload))
+    }
+
+    fn group_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
+        let payload =
+            Payload::Group(self.group_version(leader), self.microfinance.members_of(leader).to_vec());
+        self.is_local(leader).then(|| envelope(leader, member, payload))
+    }
+
+    fn report_message(&self, key: &CommitmentKey) -> Option<AgreementOrder> {
+        let link = self.microfinance.remote.commitments.get(key)?.link;
+        let payload = Payload::Report(link, self.link_report(&link));
+        self.is_local(link.party).then(|| envelope(link.party, link.borrower, payload))
+    }
+
+    fn group_version(&self, leader: AccountId) -> u64 {
+        self.microfinance.remote.group_versions.get(&leader).copied().unwrap_or(0)
+    }
+
+    /// Sends a changed group to those of its former and current members who are on other shards.
+    pub(super) fn publish_group(&mut self, leader: AccountId, members: &[AccountId]) {
+        let outdated: Vec<AccountId> = members.iter().copied().filter(|one| !self.is_local(*one)).collect();
+        let version = self.group_version(leader).saturating_add(1);
+        let remote = &mut self.microfinance.remote;
+        if !outdated.is_empty() || version > 1 {
+            remote.group_versions.insert(leader, version);
+            remote.outdated_members.extend(outdated.into_iter().map(|member| (leader, member)));
+        }
+    }
+}

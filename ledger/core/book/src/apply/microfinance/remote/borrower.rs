@@ -1,0 +1,88 @@
+//! The borrower's side of a link: sends requests, and repays the loan from the payments that are reported.
+
+use crate::book::Book;
+use crate::loan::money::Money;
+use crate::microfinance::remote::{LinkReport, LinkRequest, PartyRole, SecurityLink};
+use crate::prefetch::Prefetch;
+use crate::quantity::Timestamp;
+
+impl Book {
+    /// Returns the amount that a party has guaranteed or pledged, and the part of it that counts now.
+    pub(super) fn link_amounts(&self, link: &SecurityLink) -> Option<(Money, Money)> {
+        let security = self.microfinance.secured.get(&link.loan_id)?;
+        match link.role {
+            PartyRole::Guarantor => security.guarantees.get(&link.party).map(|one| (one.amount, one.held)),
+            PartyRole::Owner(id) => {
+                let amount = *security.pledges.get(&(link.party, id))?;
+                Some((amount, if security.is_owed { amount } else { Money::ZERO }))
+            }
+            PartyRole::Member => None,
+        }
+    }
+
+    /// Sends the next request to a party on another shard, if anything has changed since the last one.
+    pub(in crate::apply::microfinance) fn update_link(&mut self, link: SecurityLink) {
+        if !self.is_local(link.party) {
+            // A party that a split has separated from the borrower has a hold, but has had no request.
+            let is_new =
+                link.role != PartyRole::Member && self.microfinance.remote.state(&link).request.sequence == 0;
+            self.send_request(link, is_new);
+        }
+    }
+
+    /// Has a party on another shard pay an amount.
+    pub(in crate::apply::microfinance) fn call_remote_party(&mut self, link: SecurityLink, amount: Money) {
+        self.microfinance.remote.links.entry(link).or_default().called += amount;
+        self.update_link(link);
+    }
+
+    fn send_request(&mut self, link: SecurityLink, is_forced: bool) {
+        let (amount, held) = self.link_amounts(&link).unwrap_or_default();
+        let remote = &mut self.microfinance.remote;
+        if remote.unacknowledged.contains(&link) {
+            return;
+        }
+        let state = remote.links.entry(link).or_default();
+        let (sequence, paid) = (state.request.sequence, state.applied + state.called);
+        let request = LinkRequest { sequence, amount, held, paid };
+        if is_forced || state.called.is_positive() || request != state.request {
+            state.request = LinkRequest { sequence: sequence.saturating_add(1), ..request };
+            remote.unacknowledged.insert(link);
+        }
+    }
+
+    pub(super) fn receive_report(
+        &mut self,
+        link: SecurityLink,
+        report: LinkReport,
+        context: (Timestamp, &Prefetch),
+    ) {
+        let remote = &mut self.microfinance.remote;
+        let state = remote.links.entry(link).or_default();
+        if report.sequence < state.request.sequence {
+            return;
+        }
+        // The party is ahead if this shard was restored to an earlier point. It has then ignored the request.
+        let is_party_ahead = report.sequence > state.request.sequence;
+        state.request.sequence = report.sequence;
+        let has_cover_changed = state.available.replace(report.available) != Some(report.available);
+        if remote.unacknowledged.contains(&link) {
+            let requested = (state.request.paid - state.applied).or_zero().min(state.called);
+            let received = (report.paid - state.applied).or_zero().min(requested);
+            state.called -= requested;
+            // The borrower may have paid since the call. The next request then refunds the surplus.
+            let loan = self.exposure(link.loan_id).filter(|loan| loan.link(link.party, link.role) == link);
+            let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
+            if let Some(loan) = loan.filter(|_| amount.is_positive()) {
+                // If the loan rejects the payment, it is refunded in the same way.
+                let _rejection = self.repay_from_party(&loan, (link, amount), context);
+            }
+            // Only now, so that the repayment causes one request instead of several.
+            self.microfinance.remote.unacknowledged.remove(&link);
+        }
+        if has_cover_changed {
+            self.schedule_relief(link.loan_id, self.tomorrow());
+        }
+        self.send_request(link, is_party_ahead || report.is_revalued);
+    }
+}

@@ -1,0 +1,102 @@
+//! The checks that precede an operation with parties on other shards. They change nothing.
+
+use super::envelope;
+use crate::agreement::command::AgreementOrder;
+use crate::book::Book;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::microfinance::remote::{LinkRequest, PartyRole, SecurityLink, SecurityPayload as Payload};
+use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus as Status};
+use crate::quantity::{AccountId, Amount};
+
+/// The inquiries for an operation, each with the party that it concerns.
+type Inquiries = Option<Vec<(AccountId, Payload)>>;
+
+impl Book {
+    /// Returns the inquiries for the parties that are not in this book. There are none if this book alone
+    /// rejects the operation or has already applied it.
+    pub(super) fn security_inquiries(
+        &self,
+        account: AccountId,
+        action: &Action,
+    ) -> Option<Vec<AgreementOrder>> {
+        let inquiries = match action {
+            Action::AddGuarantee { loan_id, guarantor, amount } => {
+                self.new_security_inquiry((account, *loan_id), (*guarantor, PartyRole::Guarantor), *amount)
+            }
+            Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self.new_security_inquiry(
+                (account, *loan_id),
+                (*owner, PartyRole::Owner(*collateral_id)),
+                *amount,
+            ),
+            Action::CallGuarantee { loan_id, guarantor, .. } => {
+                self.microfinance.secured.get(loan_id)?.guarantees.get(guarantor)?;
+                self.funds_inquiries((account, *loan_id), &[*guarantor], PartyRole::Guarantor)
+            }
+            Action::CallGroup { loan_id, .. } => {
+                let members = self.microfinance.members_of(self.microfinance.secured.get(loan_id)?.group?);
+                self.funds_inquiries((account, *loan_id), members, PartyRole::Member)
+            }
+            Action::SecureByGroup { loan_id } => self.arrears_inquiries((account, *loan_id)),
+            Action::SetGroup { members } => self.group_inquiries(account, members),
+            Action::Disburse { .. }
+            | Action::Repay { .. }
+            | Action::WriteOff { .. }
+            | Action::ReleaseGuarantee { .. }
+            | Action::PutCollateral { .. }
+            | Action::ReleaseCollateral { .. }
+            | Action::SetCoverPolicy { .. }
+            | Action::Message(_) => None,
+        };
+        let remote = inquiries?.into_iter().filter(|(party, _)| !self.is_local(*party));
+        Some(remote.map(|(party, payload)| envelope(account, party, payload)).collect())
+    }
+
+    fn new_security_inquiry(
+        &self,
+        ids: (AccountId, LoanId),
+        (party, role): (AccountId, PartyRole),
+        amount: Amount,
+    ) -> Inquiries {
+        let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
+        let amount = Money::from_amount(amount).filter(|amount| amount.is_positive())?;
+        let link = loan.link(party, role);
+        self.link_amounts(&link).is_none().then(|| vec![(party, Payload::Inquiry(link, amount))])
+    }
+
+    /// Request number 0 is never applied, so its report only states the funds that a call can collect.
+    fn funds_inquiries(&self, ids: (AccountId, LoanId), parties: &[AccountId], role: PartyRole) -> Inquiries {
+        let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.overdue.is_positive())?;
+        let inquiry =
+            |party: &AccountId| (*party, Payload::Request(loan.link(*party, role), LinkRequest::default()));
+        Some(parties.iter().map(inquiry).collect())
+    }
+
+    fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> Inquiries {
+        let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
+        let leader = self.microfinance.leader_of(loan.account_id)?;
+        let group = self.microfinance.groups.get(&leader).filter(|group| !group.loans.contains(&loan.id))?;
+        Some(group.members.iter().map(|member| (*member, Payload::ArrearsInquiry(leader))).collect())
+    }
+
+    fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> Inquiries {
+        let ledger = self.accounts.get(self.eligible_account(leader).ok()?).ledger;
+        let previous = self.microfinance.members_of(leader).get(1..).unwrap_or_default();
+        let leavers: Vec<&AccountId> = previous.iter().filter(|member| !others.contains(member)).collect();
+        let has_leavers = !leavers.is_empty();
+        let inquiry = |member: &AccountId| {
+            (*member, Payload::GroupInquiry { ledger, is_member: others.contains(member), has_leavers })
+        };
+        (previous != others).then(|| others.iter().chain(leavers).map(inquiry).collect())
+    }
+
+    /// Checks that a party in this book can guarantee or pledge an amount for a loan on another shard.
+    pub(super) fn check_party(&self, link: &SecurityLink, amount: Money) -> Result<(), Status> {
+        let ledger = self.loans.product(link.product_id).map(|product| product.ledger).unwrap_or_default();
+        if let PartyRole::Owner(id) = link.role {
+            self.check_item((link.party, id), ledger, amount)
+        } else {
+            self.check_guarantor(link, ledger, amount)
+        }
+    }
+}

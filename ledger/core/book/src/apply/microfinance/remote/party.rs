@@ -1,0 +1,115 @@
+//! The party's side of a link: holds, pays and refunds as the borrower's shard requests.
+
+use crate::apply::microfinance::posting::PostingDetails;
+use crate::book::Book;
+use crate::loan::control::{Position, Role};
+use crate::loan::money::{MONEY_MAX, Money};
+use crate::microfinance::PARTY_PAYMENT_CODE;
+use crate::microfinance::remote::{LinkReport, LinkRequest, PartyCommitment, PartyRole, SecurityLink};
+use crate::quantity::{AccountSlot, Timestamp};
+
+impl Book {
+    /// Returns the last request that was applied for a link. Before the first, that is the state at the split
+    /// that moved the loan away, if there was one.
+    fn applied_request(&self, link: &SecurityLink) -> LinkRequest {
+        if let Some(commitment) = self.microfinance.remote.commitments.get(&link.commitment_key()) {
+            return commitment.applied;
+        }
+        let security = self.microfinance.secured.get(&link.loan_id);
+        let guarantee = security.and_then(|security| security.guarantees.get(&link.party));
+        let guarantee = guarantee.filter(|_| link.role == PartyRole::Guarantor);
+        LinkRequest { held: guarantee.map_or(Money::ZERO, |one| one.held), ..LinkRequest::default() }
+    }
+
+    /// Removes a party from the copy of a loan's security that a split left behind.
+    fn remove_moved_security(&mut self, link: &SecurityLink) {
+        let state = &mut self.microfinance;
+        let Some(security) = state.secured.get_mut(&link.loan_id) else { return };
+        match link.role {
+            PartyRole::Guarantor => {
+                security.guarantees.remove(&link.party);
+                state.guaranteed.remove(&(link.party, link.loan_id));
+            }
+            PartyRole::Owner(id) => {
+                security.pledges.remove(&(link.party, id));
+                if let Some(item) = state.collateral.get_mut(&(link.party, id)) {
+                    item.loans.remove(&link.loan_id);
+                }
+            }
+            PartyRole::Member => {}
+        }
+    }
+
+    /// Returns the party's account, if it is open and in the loan's currency.
+    fn party_account(&self, link: &SecurityLink) -> Option<AccountSlot> {
+        let ledger = self.loans.product(link.product_id)?.ledger;
+        self.eligible_account(link.party).ok().filter(|slot| self.accounts.get(*slot).ledger == ledger)
+    }
+
+    /// Returns the amount that a party can pay, or the cover from its pledge.
+    fn available_from(&self, link: &SecurityLink, held: Money) -> Money {
+        match link.role {
+            PartyRole::Guarantor => self.callable_locally(link.party, link.loan_id, held),
+            PartyRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
+            PartyRole::Member => {
+                let leader = self.microfinance.leader_of(link.party);
+                let is_liable = leader
+                    .is_some_and(|leader| self.microfinance.members_of(leader).contains(&link.borrower));
+                let slot = self.party_account(link).filter(|_| is_liable);
+                let funds = slot.map_or(Money::ZERO, |slot| self.free_funds(slot, Money::ZERO));
+                funds.min(Money::from_minor(MONEY_MAX))
+            }
+        }
+    }
+
+    pub(super) fn link_report(&self, link: &SecurityLink) -> LinkReport {
+        let LinkRequest { sequence, held, paid, .. } = self.applied_request(link);
+        let is_revalued = self.microfinance.remote.revalued.contains(&link.commitment_key());
+        LinkReport { sequence, paid, available: self.available_from(link, held), is_revalued }
+    }
+
+    /// Applies a request once. It collects as much as the party has, and is never rejected.
+    pub(super) fn fulfil_request(&mut self, link: SecurityLink, request: LinkRequest, after: Timestamp) {
+        let before = self.applied_request(&link);
+        if request.sequence <= before.sequence {
+            return;
+        }
+        self.remove_moved_security(&link);
+        let mut applied = LinkRequest { paid: before.paid, ..request };
+        match link.role {
+            PartyRole::Guarantor => {
+                self.change_hold(link.party, link.loan_id, request.held - before.held);
+                let paid = self.pay_for_party(&link, request.paid - before.paid, request.held, after);
+                self.change_hold(link.party, link.loan_id, -paid.or_zero());
+                applied.held -= paid.or_zero();
+                applied.paid += paid;
+            }
+            PartyRole::Member => {
+                applied.paid += self.pay_for_party(&link, request.paid - before.paid, Money::ZERO, after);
+            }
+            PartyRole::Owner(_) => {}
+        }
+        self.microfinance.remote.commitments.insert(link.commitment_key(), PartyCommitment { link, applied });
+        if let PartyRole::Owner(id) = link.role
+            && applied.held != before.held
+        {
+            self.schedule_relief_for_item((link.party, id));
+        }
+        self.microfinance.remote.revalued.remove(&link.commitment_key());
+    }
+
+    /// Moves up to `due` from a party to the product's clearing account, or back if it is negative. Returns the
+    /// amount moved.
+    fn pay_for_party(&mut self, link: &SecurityLink, due: Money, held: Money, after: Timestamp) -> Money {
+        let Some(slot) = self.party_account(link) else { return Money::ZERO };
+        let amount = due.min(self.available_from(link, held));
+        if !amount.is_zero() {
+            let mut change = Position::default();
+            change[Role::Clearing] = -amount;
+            let (external, day) = (Some((slot, amount)), self.loans.today());
+            let details = PostingDetails { external, code: PARTY_PAYMENT_CODE, day, after };
+            self.post_to_product((link.product_id, link.loan_id), &change, details);
+        }
+        amount
+    }
+}

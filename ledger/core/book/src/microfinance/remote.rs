@@ -1,0 +1,204 @@
+//! Security whose parties are on other shards: its state and the messages between the books.
+//!
+//! The borrower's book decides what each party owes. For a party on another shard, it keeps a *link* and sends
+//! numbered requests that state the target: the amount to hold and the total to have paid. The party's book
+//! keeps a *commitment*, applies each request once, and reports the result.
+//!
+//! ```text
+//! borrower's shard                                   party's shard
+//! call of 100    --- request 7: paid 100 -------->   guarantor -> product's clearing account
+//! clearing -> loan   <-- report 7: paid 100 -------
+//!                --- request 8: hold 100 less ---->
+//! ```
+//!
+//! A group belongs to its leader's book, which sends numbered copies to the shards of its members.
+//!
+//! **Invariants.** A link has at most one unacknowledged request, which does not change. Messages can be
+//! repeated, delayed and reordered without effect. Money that the loan no longer needs is refunded by the next
+//! request, so the parts of the clearing account sum to zero once every request is acknowledged.
+//!
+//! **Limits.** Links and commitments are never removed, because their numbers reject late messages.
+
+pub(super) mod codec;
+
+use super::status::MicrofinanceStatus;
+use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
+use crate::quantity::{AccountId, LedgerCode};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The way in which a party secures a loan.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum PartyRole {
+    Guarantor,
+    /// A member of the borrower's group.
+    Member,
+    /// The owner of this item of collateral.
+    Owner(u128),
+}
+
+/// Identifies one party's security for one loan.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) struct SecurityLink {
+    pub(crate) loan_id: LoanId,
+    pub(crate) party: AccountId,
+    pub(crate) role: PartyRole,
+    pub(crate) borrower: AccountId,
+    pub(crate) product_id: ProductId,
+}
+
+/// The party, its role and the loan.
+pub(crate) type CommitmentKey = (AccountId, PartyRole, LoanId);
+
+impl SecurityLink {
+    /// Returns the lowest possible link of a loan.
+    pub(crate) const fn first_of(loan_id: LoanId) -> Self {
+        let (party, role) = (AccountId::ZERO, PartyRole::Guarantor);
+        Self { loan_id, party, role, borrower: AccountId::ZERO, product_id: 0 }
+    }
+
+    pub(crate) const fn commitment_key(&self) -> CommitmentKey {
+        (self.party, self.role, self.loan_id)
+    }
+}
+
+/// The state that the borrower's book requests for a party.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct LinkRequest {
+    /// The number of the request, starting at 1.
+    pub(crate) sequence: u64,
+    /// The amount guaranteed or pledged, or zero after a release.
+    pub(crate) amount: Money,
+    /// The part of it that is on hold, or that counts against the item's value.
+    pub(crate) held: Money,
+    /// The total that the party has paid for this loan.
+    pub(crate) paid: Money,
+}
+
+/// The state of a party, as its own book reports it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct LinkReport {
+    /// The number of the last request that was applied.
+    pub(crate) sequence: u64,
+    /// The total that the party has paid for this loan.
+    pub(crate) paid: Money,
+    /// The amount that can be called, or the cover from a pledge.
+    pub(crate) available: Money,
+    /// Whether the cover has changed since that request. The report is repeated until the next one arrives.
+    pub(crate) is_revalued: bool,
+}
+
+/// The borrower's side of a link.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(crate) struct LinkState {
+    /// The latest request.
+    pub(crate) request: LinkRequest,
+    /// The total that the party's payments have repaid.
+    pub(crate) applied: Money,
+    /// The amount that is called and not collected yet.
+    pub(crate) called: Money,
+    /// The last reported [`LinkReport::available`].
+    pub(crate) available: Option<Money>,
+}
+
+/// The party's side of a link.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct PartyCommitment {
+    pub(crate) link: SecurityLink,
+    /// The last request, as far as it could be fulfilled.
+    pub(crate) applied: LinkRequest,
+}
+
+/// The content of a message. The inquiries and [`Self::Outbox`] are only sent as queries.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum SecurityPayload {
+    /// Lists the undelivered messages of a loan and of the recipient's account.
+    Outbox(LoanId),
+    /// Checks whether the recipient can guarantee or pledge an amount.
+    Inquiry(SecurityLink, Money),
+    /// Checks that no loan of this leader's group is overdue.
+    ArrearsInquiry(AccountId),
+    /// Checks a change to the sender's group.
+    GroupInquiry {
+        ledger: LedgerCode,
+        is_member: bool,
+        has_leavers: bool,
+    },
+    /// The sender's account has passed an inquiry.
+    Confirmed,
+    Rejected(MicrofinanceStatus),
+    Request(SecurityLink, LinkRequest),
+    Report(SecurityLink, LinkReport),
+    /// A version of the sender's group.
+    Group(u64, Vec<AccountId>),
+    /// The sender's shard has this version of the recipient's group.
+    GroupStored(u64),
+}
+
+/// A message about security from one shard to another. Only a book creates one, and only a cluster delivers it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct SecurityMessage {
+    pub(crate) from: AccountId,
+    pub(crate) payload: SecurityPayload,
+}
+
+impl SecurityMessage {
+    /// Returns the query for the undelivered messages of the recipient's account and of one of its loans.
+    pub const fn outbox(loan_id: LoanId) -> Self {
+        Self { from: AccountId::ZERO, payload: SecurityPayload::Outbox(loan_id) }
+    }
+
+    /// Returns the reason, if the message rejects an inquiry.
+    pub const fn rejection(&self) -> Option<MicrofinanceStatus> {
+        if let SecurityPayload::Rejected(status) = &self.payload { Some(*status) } else { None }
+    }
+}
+
+/// The state of a book that concerns parties and borrowers on other shards.
+#[derive(Default, PartialEq, Eq, Debug)]
+pub(crate) struct RemoteSecurity {
+    /// The accounts of other shards that have passed an inquiry.
+    pub(crate) confirmed: BTreeSet<AccountId>,
+    pub(crate) links: BTreeMap<SecurityLink, LinkState>,
+    /// The links whose latest request has no report yet.
+    pub(crate) unacknowledged: BTreeSet<SecurityLink>,
+    pub(crate) commitments: BTreeMap<CommitmentKey, PartyCommitment>,
+    /// The pledges whose cover may have changed since their last request.
+    pub(crate) revalued: BTreeSet<CommitmentKey>,
+    /// The version of each group that has had members on several shards, by leader.
+    pub(crate) group_versions: BTreeMap<AccountId, u64>,
+    /// The leaders and the members whose shards lack the latest version.
+    pub(crate) outdated_members: BTreeSet<(AccountId, AccountId)>,
+}
+
+impl RemoteSecurity {
+    /// Returns a link's state, which is empty if nothing has been exchanged yet.
+    pub(crate) fn state(&self, link: &SecurityLink) -> LinkState {
+        self.links.get(link).copied().unwrap_or_default()
+    }
+
+    /// Returns the total of a loan's calls that are not collected yet.
+    pub(crate) fn called(&self, loan_id: LoanId) -> Money {
+        let links = self.links.range(SecurityLink::first_of(loan_id)..);
+        links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called).sum()
+    }
+
+    /// Iterates over a party's commitments in one role that have not been released.
+    pub(crate) fn commitments_of(
+        &self,
+        party: AccountId,
+        role: PartyRole,
+    ) -> impl Iterator<Item = &PartyCommitment> {
+        let commitments = self.commitments.range((party, role, 0)..=(party, role, LoanId::MAX));
+        commitments.map(|(_, commitment)| commitment).filter(|one| one.applied.amount.is_positive())
+    }
+
+    /// Has the cover from an item reported to the borrowers on other shards.
+    pub(crate) fn revalue(&mut self, (owner, id): (AccountId, u128)) {
+        let owed =
+            self.commitments_of(owner, PartyRole::Owner(id)).filter(|one| one.applied.held.is_positive());
+        let keys: Vec<CommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
+        self.revalued.extend(keys);
+    }
+}

@@ -1,0 +1,205 @@
+//! The encoding of security messages for the log, and of links and commitments for checkpoints.
+
+use super::{
+    LinkReport, LinkRequest, LinkState, PartyCommitment, PartyRole, RemoteSecurity, SecurityLink,
+    SecurityMessage, SecurityPayload as Payload,
+};
+use crate::codec::{Reader, Writer};
+use crate::loan::money::Money;
+use crate::microfinance::action::GROUP_MEMBERS_MAX;
+use crate::microfinance::status::MicrofinanceStatus;
+use crate::quantity::LedgerCode;
+use std::collections::BTreeSet;
+
+fn write_amounts(writer: &mut Writer, amounts: &[Money]) {
+    for amount in amounts {
+        writer.amount(amount.to_amount());
+    }
+}
+
+/// Reads an amount that is neither negative nor large enough to overflow a sum.
+fn read_amount(reader: &mut Reader<'_>) -> Option<Money> {
+    reader.u128().filter(|amount| amount >> 100 == 0).map(Money::from_minor)
+}
+
+fn write_set<T>(writer: &mut Writer, set: &BTreeSet<T>, write: fn(&mut Writer, &T)) {
+    writer.u32(u32::try_from(set.len()).unwrap_or(u32::MAX));
+    for element in set {
+        write(writer, element);
+    }
+}
+
+pub(in crate::microfinance) fn write_link(writer: &mut Writer, link: &SecurityLink) {
+    for id in [link.loan_id, link.party.get(), link.borrower.get(), link.product_id] {
+        writer.u128(id);
+    }
+    match link.role {
+        PartyRole::Guarantor => writer.u8(1),
+        PartyRole::Member => writer.u8(2),
+        PartyRole::Owner(collateral_id) => {
+            writer.u8(3);
+            writer.u128(collateral_id);
+        }
+    }
+}
+
+pub(in crate::microfinance) fn read_link(reader: &mut Reader<'_>) -> Option<SecurityLink> {
+    Some(SecurityLink {
+        loan_id: reader.u128()?,
+        party: reader.account()?,
+        borrower: reader.account()?,
+        product_id: reader.u128()?,
+        role: match reader.u8()? {
+            1 => PartyRole::Guarantor,
+            2 => PartyRole::Member,
+            3 => PartyRole::Owner(reader.u128()?),
+            _ => return None,
+        },
+    })
+}
+
+fn write_request(writer: &mut Writer, request: &LinkRequest) {
+    writer.u64(request.sequence);
+    write_amounts(writer, &[request.amount, request.held, request.paid]);
+}
+
+fn read_request(reader: &mut Reader<'_>) -> Option<LinkRequest> {
+    Some(LinkRequest {
+        sequence: reader.u64()?,
+        amount: read_amount(reader)?,
+        held: read_amount(reader)?,
+        paid: read_amount(reader)?,
+    })
+}
+
+fn read_report(reader: &mut Reader<'_>) -> Option<LinkReport> {
+    Some(LinkReport {
+        sequence: reader.u64()?,
+        paid: read_amount(reader)?,
+        available: read_amount(reader)?,
+        is_revalued: reader.flag()?,
+    })
+}
+
+impl SecurityMessage {
+    pub(in crate::microfinance) fn write(&self, writer: &mut Writer) {
+        writer.u128(self.from.get());
+        match &self.payload {
+            Payload::Outbox(loan_id) => {
+                writer.u8(1);
+                writer.u128(*loan_id);
+            }
+            Payload::Inquiry(link, amount) => {
+                writer.u8(2);
+                write_link(writer, link);
+                write_amounts(writer, &[*amount]);
+            }
+            Payload::ArrearsInquiry(leader) => {
+                writer.u8(3);
+                writer.u128(leader.get());
+            }
+            Payload::GroupInquiry { ledger, is_member, has_leavers } => {
+                writer.u8(4);
+                writer.u32(ledger.get());
+                writer.flag(*is_member);
+                writer.flag(*has_leavers);
+            }
+            Payload::Confirmed => writer.u8(5),
+            Payload::Rejected(status) => {
+                writer.u8(6);
+                writer.u16(status.number());
+            }
+            Payload::Request(link, request) => {
+                writer.u8(7);
+                write_link(writer, link);
+                write_request(writer, request);
+            }
+            Payload::Report(link, report) => {
+                writer.u8(8);
+                write_link(writer, link);
+                writer.u64(report.sequence);
+                write_amounts(writer, &[report.paid, report.available]);
+                writer.flag(report.is_revalued);
+            }
+            Payload::Group(version, members) => {
+                writer.u8(9);
+                writer.u64(*version);
+                writer.list(members, |writer, member| writer.u128(member.get()));
+            }
+            Payload::GroupStored(version) => {
+                writer.u8(10);
+                writer.u64(*version);
+            }
+        }
+    }
+
+    pub(in crate::microfinance) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        let from = reader.account()?;
+        let payload = match reader.u8()? {
+            1 => Payload::Outbox(reader.u128()?),
+            2 => Payload::Inquiry(read_link(reader)?, read_amount(reader)?),
+            3 => Payload::ArrearsInquiry(reader.account()?),
+            4 => Payload::GroupInquiry {
+                ledger: LedgerCode::new(reader.u32()?),
+                is_member: reader.flag()?,
+                has_leavers: reader.flag()?,
+            },
+            5 => Payload::Confirmed,
+            6 => Payload::Rejected(MicrofinanceStatus::from_number(reader.u16()?)?),
+            7 => Payload::Request(read_link(reader)?, read_request(reader)?),
+            8 => Payload::Report(read_link(reader)?, read_report(reader)?),
+            9 => Payload::Group(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, Reader::account)?),
+            10 => Payload::GroupStored(reader.u64()?),
+            _ => return None,
+        };
+        Some(Self { from, payload })
+    }
+}
+
+impl RemoteSecurity {
+    pub(in crate::microfinance) fn write(&self, writer: &mut Writer) {
+        write_set(writer, &self.confirmed, |writer, account| writer.u128(account.get()));
+        writer.map(&self.links, |writer, (link, state)| {
+            write_link(writer, link);
+            write_request(writer, &state.request);
+            write_amounts(writer, &[state.applied, state.called]);
+            writer.optional(state.available, |writer, available| write_amounts(writer, &[available]));
+        });
+        write_set(writer, &self.unacknowledged, write_link);
+        writer.map(&self.commitments, |writer, (key, commitment)| {
+            write_link(writer, &commitment.link);
+            write_request(writer, &commitment.applied);
+            writer.flag(self.revalued.contains(key));
+        });
+        writer.map(&self.group_versions, |writer, (leader, version)| {
+            writer.u128(leader.get());
+            writer.u64(*version);
+        });
+        write_set(writer, &self.outdated_members, |writer, (leader, member)| {
+            writer.u128(leader.get());
+            writer.u128(member.get());
+        });
+    }
+
+    pub(in crate::microfinance) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+        let confirmed = (0..reader.u32()?).map(|_| reader.account()).collect::<Option<_>>()?;
+        let links = reader.map(|reader| {
+            let (link, request) = (read_link(reader)?, read_request(reader)?);
+            let (applied, called) = (read_amount(reader)?, read_amount(reader)?);
+            Some((link, LinkState { request, applied, called, available: reader.optional(read_amount)? }))
+        })?;
+        let unacknowledged = (0..reader.u32()?).map(|_| read_link(reader)).collect::<Option<_>>()?;
+        let mut state = Self { confirmed, links, unacknowledged, ..Self::default() };
+        for _ in 0..reader.u32()? {
+            let commitment = PartyCommitment { link: read_link(reader)?, applied: read_request(reader)? };
+            let key = commitment.link.commitment_key();
+            state.commitments.insert(key, commitment);
+            state.revalued.extend(reader.flag()?.then_some(key));
+        }
+        state.group_versions = reader.map(|reader| Some((reader.account()?, reader.u64()?)))?;
+        for _ in 0..reader.u32()? {
+            state.outdated_members.insert((reader.account()?, reader.account()?));
+        }
+        Some(state)
+    }
+}
