@@ -236,7 +236,7 @@ impl ShardLedger {
             | Command::SetLimits(_)
             | Command::EndChains(_) => Some(self.admit(callers, records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
-                // Gateways never accept a settlement from a client.
+                // Gateways never accept a settlement or a security message from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
                 Ok(AgreementCommand::Orders(orders)) => {
                     Some(self.admit(callers, |authoriser| authoriser.check_agreements(&orders)))
@@ -583,6 +583,7 @@ fn limits_of(record: &CustomerRecord) -> [Option<Amount>; 4] {
 /// Returns whether a command reports the outcome of a receivable payment.
 fn is_settlement(order: &AgreementOrder) -> bool {
     matches!(&order.act, AgreementAction::Receivable(order) if matches!(order.act, ReceivableAction::Settle { .. }))
+        || order.act.microfinance().is_some_and(|action| action.message().is_some())
 }
 
 #[cfg(test)]
