@@ -3,7 +3,8 @@
 //! Replication to each follower and the state machine all read the same entries shortly after they are
 //! appended. They share the bytes received from the client or the leader; the write-ahead log is read only
 //! for entries evicted from the cache. The cache has a byte budget, but never evicts an entry that is not yet
-//! durable, because it holds the only copy.
+//! durable, because it holds the only copy. Below the budget it evicts old entries too, so that a group reuses
+//! the memory of a few seconds of traffic instead of filling the budget with entries that nothing reads.
 //!
 //! **Invariants.** Entries are consecutive, from the one after the last purged entry to the last, with no
 //! gaps. An entry without a position is in the cache.
@@ -17,6 +18,12 @@ use fen_store::wal::{Position, SegmentNumber};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// The age beyond which a write evicts a cached entry.
+const CACHE_AGE_MAX: Duration = Duration::from_secs(3);
+/// A cache of this size is too small to be worth evicting by age.
+const CACHE_BYTES_MIN: usize = 1 << 20;
 
 /// The in-memory record of one log entry.
 #[derive(Clone)]
@@ -25,7 +32,8 @@ struct TailEntry {
     kind: u16,
     timestamp: u64,
     body_bytes: usize,
-    cached: Option<Bytes>,
+    /// The body, and when it was appended.
+    cached: Option<(Bytes, Instant)>,
     position: Option<Position>,
 }
 
@@ -69,6 +77,24 @@ struct Retention {
 const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 impl TailState {
+    /// Evicts durable entries, oldest first, while the cache exceeds `bytes_max` or they are old.
+    fn evict(&mut self, bytes_max: usize, now: Instant) {
+        while let Some(record) = self.records.get_mut(self.first_cached) {
+            let is_young = |(_, appended_at): &(Bytes, Instant)| {
+                now.saturating_duration_since(*appended_at) <= CACHE_AGE_MAX
+            };
+            let limit =
+                if record.cached.as_ref().is_some_and(is_young) { bytes_max } else { CACHE_BYTES_MIN };
+            if record.position.is_none() || self.cached_bytes <= limit.min(bytes_max) {
+                return;
+            }
+            if record.cached.take().is_some() {
+                self.cached_bytes -= record.body_bytes;
+            }
+            self.first_cached += 1;
+        }
+    }
+
     fn next_index(&self) -> u64 {
         self.first + self.records.len() as u64
     }
@@ -271,7 +297,7 @@ impl Tail {
 
     /// Appends entries, which are readable immediately.
     pub(crate) fn append(&self, entries: &[RaftEntry]) {
-        let mut state = self.state();
+        let (mut state, now) = (self.state(), Instant::now());
         for entry in entries {
             if state.records.is_empty() {
                 state.first = entry.log_id.index.max(state.first);
@@ -284,13 +310,13 @@ impl Tail {
                 kind,
                 timestamp,
                 body_bytes: body.len(),
-                cached: Some(body),
+                cached: Some((body, now)),
                 position: None,
             });
         }
     }
 
-    /// Marks entries as durable and evicts those over the cache budget, oldest first.
+    /// Marks entries as durable and evicts those that the cache no longer keeps.
     pub(crate) fn mark_durable(&self, durable: &[(LogPosition, Position)]) {
         let mut state = self.state();
         for (log_position, position) in durable {
@@ -301,17 +327,7 @@ impl Tail {
                 state.records[slot].position = Some(*position);
             }
         }
-        while state.cached_bytes > self.cache_bytes_max && state.first_cached < state.records.len() {
-            let slot = state.first_cached;
-            if state.records[slot].position.is_none() {
-                break;
-            }
-            let (cached, bytes) = (state.records[slot].cached.take(), state.records[slot].body_bytes);
-            if cached.is_some() {
-                state.cached_bytes -= bytes;
-            }
-            state.first_cached += 1;
-        }
+        state.evict(self.cache_bytes_max, Instant::now());
     }
 
     /// Returns the last entry at or before `committed` that is on this node's disk.
@@ -334,7 +350,7 @@ impl Tail {
             let Some(record) = state.slot(index).map(|slot| &state.records[slot]) else { break };
             let log_position = LogPosition { term: record.term, index };
             contents.push(match (&record.cached, record.position) {
-                (Some(body), _) => {
+                (Some((body, _)), _) => {
                     bytes += body.len();
                     EntryContent::Cached {
                         log_position,
@@ -390,6 +406,27 @@ mod tests {
             state.recover_entry(LogPosition { term: 1, index }, position).unwrap();
         }
         state
+    }
+
+    #[test]
+    fn cache_evicts_by_size_and_age_but_only_durable_entries() {
+        let (mut state, start, body) = (state(), Instant::now(), Bytes::from(vec![0; CACHE_BYTES_MIN]));
+        let second = |number| start + Duration::from_secs(number);
+        for (number, record) in (0..).zip(&mut state.records) {
+            (record.cached, record.body_bytes) = (Some((body.clone(), second(number))), body.len());
+        }
+        (state.first_cached, state.cached_bytes) = (0, 10 * body.len());
+        let position = state.records[7].position.take();
+        let cached_after = |state: &mut TailState, mib_max: usize, now| {
+            state.evict(mib_max << 20, second(now));
+            state.records.iter().filter(|record| record.cached.is_some()).count()
+        };
+        assert_eq!(cached_after(&mut state, 64, 3), 10);
+        assert_eq!(cached_after(&mut state, 8, 3), 8);
+        assert_eq!(cached_after(&mut state, 64, 9), 4);
+        assert_eq!(cached_after(&mut state, 64, 99), 3);
+        state.records[7].position = position;
+        assert_eq!(cached_after(&mut state, 64, 99), 1);
     }
 
     #[test]
