@@ -11,6 +11,7 @@
 
 mod access;
 mod body;
+mod commands;
 mod customers;
 mod general_ledger;
 mod history;
@@ -34,6 +35,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use body::FullBody;
+use commands::ParsedCommand;
 use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
@@ -273,15 +275,20 @@ fn error_response(failure: &ExecuteError) -> Response {
     response
 }
 
+/// Executes a command and returns its reply line.
+async fn dispatch(gateway: &Gateway, command: ParsedCommand, call: &Call) -> Result<String, ExecuteError> {
+    Box::pin(gateway.dispatch(command?, call)).await
+}
+
 /// Executes a command and converts its reply line to a response with `render`.
 async fn execute_command(
     gateway: &Gateway,
     headers: &HeaderMap,
-    command: &str,
+    command: ParsedCommand,
     render: impl FnOnce(String) -> Response,
 ) -> Response {
     let call = call_from_headers(headers);
-    match gateway.execute(command, &call).await {
+    match dispatch(gateway, command, &call).await {
         Err(reason) => error_response(&reason),
         Ok(reply) => {
             let mut response = render(reply);
@@ -307,27 +314,13 @@ fn single_result(reply: &str) -> Response {
     }
 }
 
-/// Converts a request body into a command with the given `op`, or returns a validation error.
-fn command_with_op(op: &str, body: &[u8]) -> Result<String, FieldError> {
-    // Parse the body on its own first, so that columns in error messages refer to the body.
-    let (text, _) = body::parse_body(body)?;
-    let Some(fields) = text.trim_start().strip_prefix('{') else {
-        return Err(Place::Root.error("must be an object"));
-    };
-    let comma = if fields.trim_start().starts_with('}') { "" } else { "," };
-    Ok(format!("{{\"op\":\"{op}\"{comma}{fields}"))
-}
-
 async fn post_as(op: &str, gateway: &Gateway, headers: &HeaderMap, body: &[u8]) -> Response {
-    match command_with_op(op, body) {
-        Ok(command) => execute_command(gateway, headers, &command, ok_json).await,
-        Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
-    }
+    execute_command(gateway, headers, commands::from_body(op, body), ok_json).await
 }
 
 async fn command(State(gateway): State<Gateway>, headers: HeaderMap, FullBody(body): FullBody) -> Response {
     match std::str::from_utf8(&body) {
-        Ok(command) => execute_command(&gateway, &headers, command, ok_json).await,
+        Ok(line) => execute_command(&gateway, &headers, commands::from_line(line), ok_json).await,
         Err(_) => error(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
     }
 }
@@ -403,9 +396,9 @@ async fn list_of_account(
     gateway: &Gateway,
     call: &Call,
     account: u128,
-    command: &str,
+    command: ParsedCommand,
 ) -> Result<Option<String>, ExecuteError> {
-    let reply = gateway.execute(command, call).await?;
+    let reply = dispatch(gateway, command, call).await?;
     if reply.ends_with("\"results\":[]}") {
         let ids = super::execute::ids(std::iter::once(account));
         if gateway.lookup_accounts(&ids, call).await?.found.iter().all(|found| found.account.is_none()) {
@@ -434,14 +427,11 @@ async fn loan_event(
 
 /// Looks up one id. The id is passed to the command as a string, so that it is validated as in `fen exec`.
 async fn lookup_one(op: &str, gateway: &Gateway, headers: &HeaderMap, id: &str) -> Response {
-    let mut command = format!("{{\"op\":\"{op}\",\"ids\":[");
-    write_text(&mut command, id);
-    command.push_str("]}");
     // Report an invalid id against the path, not against the generated command.
     if let Err(invalid) = fen_json::id(&Json::Text(id.into()), &Place::Root.field("id")) {
         return error_response(&ExecuteError::Invalid(invalid));
     }
-    execute_command(gateway, headers, &command, |reply| single_result(&reply)).await
+    execute_command(gateway, headers, commands::lookup(op, id), |reply| single_result(&reply)).await
 }
 
 fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
@@ -474,29 +464,26 @@ async fn report(
     let path_id = path.iter().next().map(|(_, id)| id).unwrap_or_default();
     match route.form {
         ReportParameters::Query(_) => {
-            let mut command = serde_json::json!({"op": route.op});
-            if !path_id.is_empty() {
-                command["loan_id"] = path_id.into();
-            }
-            for parameter in &parameters {
-                if let Some(value) = query.text(parameter.name) {
-                    let flag = value.parse::<bool>().ok().filter(|_| parameter.kind == "bool");
-                    command[parameter.name] = flag.map_or_else(|| value.into(), serde_json::Value::Bool);
-                }
-            }
-            execute_command(&gateway, &headers, &command.to_string(), |reply| single_result(&reply)).await
+            let values = parameters.iter().filter_map(|parameter| {
+                Some((
+                    parameter.name,
+                    commands::parameter_value(query.text(parameter.name)?, parameter.kind == "bool"),
+                ))
+            });
+            let command = commands::report(route.op, path_id, values.collect());
+            execute_command(&gateway, &headers, command, |reply| single_result(&reply)).await
         }
         ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
         ReportParameters::Nothing => {
-            execute_command(&gateway, &headers, &format!("{{\"op\":\"{}\"}}", route.op), ok_json).await
+            execute_command(&gateway, &headers, commands::with_fields(route.op, Vec::new()), ok_json).await
         }
         ReportParameters::Account => {
             match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {
                 Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
                 Ok(account) => {
-                    let command = format!("{{\"op\":\"{}\",\"account_id\":\"{account}\"}}", route.op);
+                    let command = commands::of_account(route.op, account);
                     let call = call_from_headers(&headers);
-                    reports::json_response(list_of_account(&gateway, &call, account, &command).await, &call)
+                    reports::json_response(list_of_account(&gateway, &call, account, command).await, &call)
                 }
             }
         }
@@ -521,7 +508,8 @@ fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
             if let Err(invalid) = reports::parse_limit(limit) {
                 return error_response(&invalid);
             }
-            let result = list_of_account(&gateway, &call, account, &filter_command(op, &id, &query)).await;
+            let command = commands::account_filter(op, &id, &query);
+            let result = list_of_account(&gateway, &call, account, command).await;
             let result = result.map_err(|reason| match reason {
                 ExecuteError::Invalid(FieldError { field, reason }) => {
                     let field = field.strip_prefix("filter.").map_or_else(|| field.clone(), str::to_owned);
@@ -532,28 +520,6 @@ fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
             reports::json_response(result, &call)
         },
     )
-}
-
-/// Builds a `fen exec` filter from a query string such as `limit=20&reversed=true`. The defaults are both
-/// debits and credits, and 100 entries.
-fn filter_command(op: &str, id: &str, query: &str) -> String {
-    let mut command = format!("{{\"op\":\"{op}\",\"filter\":{{\"account_id\":");
-    write_text(&mut command, id);
-    let pairs = reports::pairs(query);
-    let defaults = [("limit", DEFAULT_LIMIT), ("debits", "true"), ("credits", "true")]
-        .into_iter()
-        .filter(|(name, _)| pairs.iter().all(|(given, _)| given != name));
-    for (name, value) in pairs.iter().map(|(name, value)| (*name, &**value)).chain(defaults) {
-        command.push(',');
-        write_text(&mut command, name);
-        command.push(':');
-        if matches!(value, "true" | "false") {
-            command.push_str(value);
-        } else {
-            write_text(&mut command, value);
-        }
-    }
-    command + "}}"
 }
 
 #[cfg(test)]
@@ -572,24 +538,6 @@ mod tests {
         for path in served {
             assert!(described.contains(&path), "{path} is served but not described");
         }
-    }
-
-    #[test]
-    fn body_converts_to_a_command_and_errors_keep_their_columns() {
-        assert_eq!(command_with_op("repay", b"{}").unwrap(), "{\"op\":\"repay\"}");
-        assert_eq!(command_with_op("repay", b" {\"id\": 1}").unwrap(), "{\"op\":\"repay\",\"id\": 1}");
-        assert!(command_with_op("repay", b"[]").unwrap_err().reason.contains("object"));
-        assert!(command_with_op("repay", b"{\"id\": }").unwrap_err().reason.contains("column 8"));
-        assert!(command_with_op("repay", b"\xff").is_err());
-        assert_eq!(
-            filter_command("x", "7", "limit=5&reversed=true"),
-            "{\"op\":\"x\",\"filter\":{\"account_id\":\"7\",\"limit\":\"5\",\"reversed\":true,\"debits\":true,\
-             \"credits\":true}}"
-        );
-        assert!(
-            fen_json::parse(&filter_command("x", "\"", "a=\"&b")).is_ok(),
-            "any query string yields valid JSON"
-        );
     }
 
     #[test]

@@ -1,8 +1,10 @@
-//! Tests that the client, the console and the CLI act on error codes: the nodes replace every error message
-//! with its code.
+//! Tests that no behaviour depends on the wording of a message. With `FEN_TEST_CODES_AS_MESSAGES`, a node
+//! replaces each error message with its code, and the catalogue replaces each message with its id.
 
 #![cfg(debug_assertions)]
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+mod embedded;
 
 use crate::bank::{Bank, CNY};
 

@@ -13,7 +13,7 @@ use crate::sum_cache::{CachedSum, Freshness};
 
 use axum::response::IntoResponse;
 use fen_connection::{Connection, ConnectionError};
-use fen_json::FieldError;
+use fen_json::{FieldError, Json};
 use fen_terms::shown::{currency, decimal, money, unsigned_money};
 use fen_terms::{
     Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Schedule, Terms, schedule,
@@ -314,10 +314,21 @@ fn as_terms(
             terms[name] = value.clone();
         }
     }
-    let terms = terms.to_string();
-    let json = fen_json::parse(&terms)
-        .map_err(|error| FieldError { field: String::new(), reason: error.to_string() })?;
-    fen_json::terms::terms(&json)
+    fen_json::terms::terms(&as_fields(&terms))
+}
+
+/// Converts a value for the field readers of `fen-json`, which accept every number as a string.
+fn as_fields(value: &Value) -> Json<'_> {
+    match value {
+        Value::Null => Json::Null,
+        Value::Bool(flag) => Json::Boolean(*flag),
+        Value::Number(number) => Json::Text(number.to_string().into()),
+        Value::String(text) => Json::Text(text.as_str().into()),
+        Value::Array(values) => Json::List(values.iter().map(as_fields).collect()),
+        Value::Object(fields) => Json::Object(
+            fields.iter().map(|(name, value)| (name.as_str().into(), as_fields(value))).collect(),
+        ),
+    }
 }
 
 pub(super) async fn calculator(session: Session, query: PageQuery) -> PageResult {

@@ -10,11 +10,11 @@ use fen_json::terms::Fields;
 use fen_json::{FieldError, Json, Path, parse_request};
 use tonic::{Code, Status};
 
-/// Parses a body as JSON, and also returns its text.
-pub(super) fn parse_body(body: &[u8]) -> Result<(&str, Json<'_>), FieldError> {
+/// Parses a body as JSON.
+pub(super) fn parse_body(body: &[u8]) -> Result<Json<'_>, FieldError> {
     let text = std::str::from_utf8(body)
         .map_err(|error| Path::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
-    Ok((text, parse_request(text).map_err(|malformed| Path::Root.error(malformed.to_string()))?))
+    parse_request(text).map_err(|malformed| Path::Root.error(malformed.to_string()))
 }
 
 /// Parses a body that is an object with the `known` fields.
@@ -23,7 +23,7 @@ pub(super) fn read_fields<T>(
     known: &[&str],
     read: fn(&Fields<'_, '_>) -> Result<T, FieldError>,
 ) -> Result<T, FieldError> {
-    let ((_, json), root) = (parse_body(body)?, Path::Root);
+    let (json, root) = (parse_body(body)?, Path::Root);
     let fields = Fields::of(&json, &root, known)?;
     read(&fields)
 }

@@ -9,11 +9,16 @@ use fluent_bundle::{FluentArgs, FluentResource, FluentValue};
 use fluent_syntax::ast::{Entry, Expression, InlineExpression, Pattern, PatternElement};
 use std::collections::HashMap;
 use std::fmt::Display;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use unic_langid::LanguageIdentifier;
 
 /// The named arguments of a message; see [`arguments!`](crate::arguments).
 pub type MessageArguments<'a> = [(&'a str, &'a dyn Display)];
+
+/// Whether every message is replaced with its id and its arguments. Tests set the variable in a debug build to
+/// show that no behaviour depends on the wording.
+static SHOWS_IDS: LazyLock<bool> =
+    LazyLock::new(|| cfg!(debug_assertions) && std::env::var_os("FEN_TEST_CODES_AS_MESSAGES").is_some());
 
 /// One area in one language.
 pub(crate) struct CatalogueFile {
@@ -54,7 +59,10 @@ impl CatalogueFile {
             let texts = patterns(&resource)
                 .into_iter()
                 .filter(|(_, pattern)| pattern_variables(pattern).is_empty())
-                .map(|(id, pattern)| (id, resolve(&bundle, pattern, None)))
+                .map(|(id, pattern)| {
+                    let text = if *SHOWS_IDS { id.clone() } else { resolve(&bundle, pattern, None) };
+                    (id, text)
+                })
                 .collect();
             ParsedFile { resource, bundle, texts }
         })
@@ -169,6 +177,11 @@ impl Language {
 
     /// Formats a message with its arguments.
     pub fn format(self, id: &str, arguments: &MessageArguments<'_>) -> String {
+        if *SHOWS_IDS {
+            let fields: Vec<String> =
+                arguments.iter().map(|(name, value)| format!("{name}={value}")).collect();
+            return format!("{id}({})", fields.join(", "));
+        }
         let values: FluentArgs<'_> =
             arguments.iter().map(|(name, value)| (*name, value.to_string())).collect();
         let text = [self, Self::English].into_iter().find_map(|language| {
