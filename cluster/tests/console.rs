@@ -1,17 +1,23 @@
 //! The console of a running cluster allows exactly what the logged-in user is authorised to do.
 
 use crate::access::{access_request, client, grant};
-use crate::test_cluster::{BANK, TestCluster, customer};
+use crate::failure_isolation::{ids_on, stop_shard};
+use crate::test_cluster::{BANK, TestCluster, customer, execute_status, pay, post};
 use fen_access::Role;
 use fen_access::access::Scope;
 use fen_access::request::{AccessReply, Request};
 use fen_api::{Client, wire};
+use fen_book::AccountId;
 use fen_cluster::Limits;
 use fen_net::CertificateAuthority;
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+
+/// The start of the message on a page whose shard is down.
+const UNAVAILABLE: &str = "The ledger is currently not responding";
 
 /// A minimal browser for one address, with its cookies.
 struct Browser {
@@ -173,4 +179,57 @@ async fn console_enforces_user_permissions() {
     let lost = test_cluster.configs[other].node;
     test_cluster.kill(other);
     operator.wait_for_text("/console/", &format!("node {lost} is not responding")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lending_pages_need_only_their_own_shard() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    // Each borrower's takings loan has the id of their account. The guarantor's shard will be lost.
+    let [guarantor, borrower] = [1, 2].map(|shard| ids_on(&cluster, shard, 1_000).next().unwrap());
+    cluster.open(&[BANK, AccountId::new(guarantor), AccountId::new(borrower)]).await;
+    post(&cluster.client, pay(1, BANK, AccountId::new(guarantor), 9_000)).await;
+    let lend = |id: u128| {
+        format!(
+            r#"{{"op":"disburse_takings_loan","account_id":{id},"loan_id":{id},"product_id":8,"amount":10000,"fee":1400,"share":"13","final_on":"2027-01-01"}}"#
+        )
+    };
+    let guarantee = |op: &str, rest: &str| {
+        format!(
+            r#"{{"op":"{op}","account_id":{borrower},"loan_id":{borrower},"guarantor_account_id":{guarantor}{rest}}}"#
+        )
+    };
+    for command in [
+        r#"{"op":"put_product","id":8,"ledger":156}"#.to_owned(),
+        r#"{"op":"day_end","through":"2026-03-01"}"#.to_owned(),
+        lend(guarantor),
+        lend(borrower),
+        guarantee("add_guarantee", r#","amount":4321"#),
+    ] {
+        assert_eq!(execute_status(&cluster.client, &command).await, "created", "{command}");
+    }
+    stop_shard(&cluster, 1).await;
+
+    let address = cluster.configs[2].client_address.to_string();
+    let browser = || Browser { address: address.clone(), cookies: BTreeMap::new() };
+    let pages = |id: u128| {
+        [
+            (format!("/console/loans/{id}"), "114.00"),
+            (format!("/console/loans/{id}/security"), "43.21"),
+            (format!("/console/accounts/{id}/security"), "This account is not in a group"),
+            (format!("/console/collections/{id}"), "100.00"),
+            (format!("/console/customers/{id}"), "114.00"),
+        ]
+    };
+    let mut expected: Vec<(String, &str)> = pages(borrower).into();
+    expected.push(("/console/products/8".to_owned(), "Reprice open loans"));
+    // No page may show the totals of one shard as those of the bank.
+    let totals = ["collections", "collections?view=due", "dashboard", "reports", "reports?report=vintages"];
+    let failing = pages(guarantor)
+        .into_iter()
+        .map(|(path, _)| path)
+        .chain(totals.map(|page| format!("/console/{page}")));
+    expected.extend(failing.map(|path| (path, UNAVAILABLE)));
+    join_all(expected.iter().map(async |(path, text)| browser().wait_for_text(path, text).await)).await;
+    let release = guarantee("release_guarantee", "");
+    assert_eq!(execute_status(&cluster.client, &release).await, "created");
 }

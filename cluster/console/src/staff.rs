@@ -32,6 +32,7 @@ mod period;
 mod portfolio;
 mod products;
 mod reports;
+mod repricing;
 mod search;
 pub mod services;
 mod show;
@@ -42,14 +43,24 @@ mod trial_balance;
 pub(crate) use access::reason_form;
 pub(crate) use files::clean_up_uploads;
 
+use crate::layout;
 use crate::route::{get, post};
 use crate::session::{Session, Site};
 use axum::extract::Path;
 use axum::{Extension, Router};
+use maud::{Markup, html};
+use serde_json::Value;
+
+fn product_actions(session: &Session, product: &Value) -> Markup {
+    let id = product["id"].as_str().unwrap_or_default();
+    layout::content(
+        &html! { (repricing::offered(session, product)) (microfinance::cover_policy_form(session, id)) },
+    )
+}
 
 /// Renders a product with its forms, which themselves depend on the list of products.
 async fn product_page(session: Session, Path(product): Path<String>) -> forms::PageResult {
-    products::page(session, product, microfinance::cover_policy_form).await
+    products::page(session, product, product_actions).await
 }
 
 /// Returns the routes of the staff pages.
@@ -96,6 +107,7 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/portfolio", get(portfolio::page))
         .route("/console/products", get(products::list))
         .route("/console/products/{product}", get(product_page))
+        .route("/console/products/{product}/reprice", post(repricing::submit))
         .route("/console/schedule", get(products::calculator))
         .route("/console/trial-balance", get(trial_balance::page))
         .route("/console/trial-balance/{ledger}/{code}", get(trial_balance::line))

@@ -53,7 +53,7 @@ impl Browser {
             response.headers().get(header::LOCATION).map(|location| location.to_str().unwrap().to_owned());
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let bytes = axum::body::to_bytes(response.into_body(), 16 << 20).await.unwrap();
-        Page { status, headers, text: String::from_utf8(bytes.to_vec()).unwrap(), location }
+        Page { status, headers, text: String::from_utf8_lossy(&bytes).into_owned(), location }
     }
 
     /// Opens a page, follows redirects, and reloads until its totals are calculated.

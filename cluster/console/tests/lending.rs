@@ -198,6 +198,55 @@ async fn guarantor_pays_the_arrears_when_called() {
 }
 
 #[tokio::test]
+async fn product_is_repriced_from_its_page() {
+    let ledger = bank_with_arrears();
+    let connection: &dyn Connection = &*ledger;
+    let mut owner = Browser::for_ledger(ledger.clone());
+    let (product, action) = (owner.open("/console/products/102").await, "/console/products/102/reprice");
+    let fields = |rate, basis, from| [("rate", rate), ("basis", basis), ("from", from)];
+    for invalid in [
+        fields("low", "year", "2026-04-12"),
+        fields("9.5", "year", ""),
+        fields("9.5", "reference", "2026-04-12"),
+    ] {
+        assert_eq!(owner.submit(&product, action, &invalid).await.status, 422, "{invalid:?}");
+    }
+    let repriced =
+        submit_and_follow(&mut owner, &product, action, &fields("9.5", "year", "2026-04-12")).await;
+    assert_shows(&repriced, &["The open loans get the new rate from 2026-04-12", "9.5 %"]);
+    let repeated = submit_and_follow(&mut owner, &product, action, &fields("20", "year", "2026-04-12")).await;
+    assert_shows(&repeated, &["already processed"]);
+    assert!(
+        connection.execute_line(r#"{"op":"day_end","through":"2026-04-12"}"#).unwrap().contains("created")
+    );
+    assert_eq!(connection.loan(5).unwrap().unwrap().rate.as_deref(), Some("9.5"));
+}
+
+#[tokio::test]
+async fn reminded_loans_of_both_kinds_are_printed_together() {
+    let ledger = bank_with_arrears();
+    let connection: &dyn Connection = &*ledger;
+    for line in [
+        r#"{"op":"disburse_takings_loan","account_id":1002,"loan_id":6,"product_id":102,"amount":50000,"fee":7000,
+            "share":"10","final_on":"2026-04-13"}"#,
+        r#"{"op":"day_end","through":"2026-04-15"}"#,
+    ] {
+        assert!(connection.execute_line(line).unwrap().contains("created"));
+    }
+    let mut collector = Browser::for_ledger(ledger.clone());
+    // Day-end has collected the 500.00 that was disbursed, so only the fee is overdue.
+    let letter = collector.open("/console/loans/6/reminder.csv").await;
+    assert!(letter.text.contains("70.00"), "{}", letter.text);
+    let list = collector.open("/console/collections").await;
+    let reminded =
+        submit_and_follow(&mut collector, &list, "/console/collections", &[("loan", "5"), ("loan", "6")])
+            .await;
+    let address = reminded.text.split('"').find(|text| text.contains("letters.pdf")).unwrap();
+    assert!(collector.open(address).await.text.contains("/Count 2"), "each letter has a page");
+    assert_eq!(collector.open("/console/collections/letters.pdf?loans=5,7").await.status, 404);
+}
+
+#[tokio::test]
 async fn file_check_warns_if_a_payee_is_not_the_account_holder() {
     let directory = tempfile::tempdir().unwrap();
     let mut clerk = browser_with_files(bank(), directory.path());

@@ -255,28 +255,22 @@ impl DocumentContext {
     }
 }
 
-/// Writes the reminder letter of each overdue loan into a folder, as a PDF. Returns the loans that have no
-/// such letter: those repaid from takings.
+/// Writes the reminder letter of each overdue loan into a folder, as a PDF.
 pub(crate) fn write_reminders(
     options: &DocumentOptions,
     loans: &[u128],
     folder: &Path,
-) -> Result<Vec<u128>, Failure> {
+) -> Result<(), Failure> {
     let context = DocumentContext::open(options)?;
     std::fs::create_dir_all(folder)
         .map_err(|error| Failure::unreachable(format!("{}: {error}", folder.display())))?;
     // Registering the folder lets an erasure remove the letters that name the customer.
     let outbox = SentStatements(folder.to_owned());
     outbox.register(&context.folder).map_err(outbox_failure(&outbox))?;
-    let mut without_letter = Vec::new();
     for loan in loans {
         let document = match context.source().reminder(*loan) {
             // The borrower has paid since the list was read.
             Err(DocumentError::NothingToReport(_)) => continue,
-            Err(DocumentError::NotFound(_)) => {
-                without_letter.push(*loan);
-                continue;
-            }
             document => document.map_err(failure)?,
         };
         let name = format!("{}.{}", document.file_name, DocumentFormat::Pdf.extension());
@@ -284,7 +278,7 @@ pub(crate) fn write_reminders(
         outbox.record(&name, &document.named_customers).map_err(outbox_failure(&outbox))?;
         DocumentContext::write(&bytes, Some(&folder.join(name)))?;
     }
-    Ok(without_letter)
+    Ok(())
 }
 
 /// Writes one document and prints its path.

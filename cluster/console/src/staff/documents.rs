@@ -4,7 +4,7 @@
 use super::forms::PageResult;
 use super::show::{PageQuery, path_id, query_param};
 use crate::error::Error;
-use crate::i18n::MessageCatalog;
+use crate::i18n::{MessageCatalog, fill};
 use crate::session::Session;
 use axum::extract::Path;
 use axum::http::header;
@@ -33,11 +33,25 @@ fn page_error(cause: DocumentError) -> Error {
     }
 }
 
-/// Builds and serializes a document on a blocking thread.
+/// The most letters in one download.
+const LETTERS_MAX: usize = 100;
+
+/// A document, and those that follow it in the same PDF.
+type DocumentSet = (CustomerDocument, Vec<CustomerDocument>);
+
 async fn download(
     session: &Session,
     format: DocumentFormat,
     build: impl FnOnce(&DocumentSource<'_>) -> Result<CustomerDocument, DocumentError> + Send + 'static,
+) -> PageResult {
+    download_set(session, format, move |source| Ok((build(source)?, Vec::new()))).await
+}
+
+/// Builds and serializes documents on a blocking thread.
+async fn download_set(
+    session: &Session,
+    format: DocumentFormat,
+    build: impl FnOnce(&DocumentSource<'_>) -> Result<DocumentSet, DocumentError> + Send + 'static,
 ) -> PageResult {
     let files = session.host.files_directory();
     // Users who may not see customer names get documents without them.
@@ -54,8 +68,11 @@ async fn download(
                 settings: &settings,
                 language: MessageCatalog::current().language,
             };
-            let document = build(&source)?;
-            let bytes = document.render(format, &settings, &Fonts::cached(&settings))?;
+            let ((document, others), fonts) = (build(&source)?, Fonts::cached(&settings));
+            if !others.is_empty() {
+                return Ok(("reminders.pdf".to_owned(), document.render_with(&others, &settings, &fonts)?));
+            }
+            let bytes = document.render(format, &settings, &fonts)?;
             Ok((format!("{}.{}", document.file_name, format.extension()), bytes))
         };
         Ok(write())
@@ -114,6 +131,28 @@ pub(super) async fn loan_document(
         ("reminder", format) => download(&session, format, move |source| source.reminder(loan)).await,
         _ => Err(Error::no_page()),
     }
+}
+
+/// Serves the reminder letters of several loans as one PDF. It leaves out loans that are no longer past due.
+pub(super) async fn reminder_letters(session: Session, query: PageQuery) -> PageResult {
+    let loans: Vec<u128> = query_param(&query, "loans").split(',').map(path_id).collect::<Result<_, _>>()?;
+    if loans.len() > LETTERS_MAX {
+        let limit = fill!(session.messages().collections.select_loans, loans_max = LETTERS_MAX);
+        return Err(Error::bad_request(limit));
+    }
+    download_set(&session, DocumentFormat::Pdf, move |source| {
+        let mut letters = Vec::new();
+        for loan in &loans {
+            match source.reminder(*loan) {
+                Err(DocumentError::NothingToReport(_)) => {}
+                letter => letters.push(letter?),
+            }
+        }
+        // Without any letter, the first loan's error explains why.
+        let first = if letters.is_empty() { source.reminder(loans[0])? } else { letters.remove(0) };
+        Ok((first, letters))
+    })
+    .await
 }
 
 pub(super) async fn receipt(session: Session, Path(payment): Path<String>) -> PageResult {

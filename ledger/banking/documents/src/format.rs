@@ -57,4 +57,17 @@ impl CustomerDocument {
             DocumentFormat::Csv => Ok(crate::csv::write(self, settings)),
         }
     }
+
+    /// Renders this document and further ones as one PDF, for printing. Each starts on a new page.
+    ///
+    /// # Errors
+    /// Returns an error if a document needs a font that is not installed.
+    pub fn render_with(
+        &self,
+        others: &[Self],
+        settings: &DocumentSettings,
+        fonts: &Fonts,
+    ) -> Result<Vec<u8>, DocumentError> {
+        crate::pdf::write_together(self, others, settings, fonts)
+    }
 }

@@ -5,7 +5,7 @@
 //! | `settings` | the bank's name, address, custom texts and font |
 //! | `model` | the format-independent document model: lines, facts and tables |
 //! | `source` | the data sources: the ledger, the customer file and remittance texts |
-//! | `statement`, `receipt`, `loan`, `rate` | the document types |
+//! | `statement`, `receipt`, `loan`, `reminder`, `rate` | the document types |
 //! | `postings` | the postings of a loan event as one payment |
 //! | `format`, `pdf`, `pdf_writer`, `fonts`, `script`, `csv` | rendering |
 //! | `mail`, `outbox` | delivery by e-mail, and the copies of what was sent |
@@ -27,6 +27,7 @@ mod pdf_writer;
 mod postings;
 mod rate;
 mod receipt;
+mod reminder;
 mod script;
 mod settings;
 mod source;

@@ -1,4 +1,4 @@
-//! Loan documents: the repayment schedule and the overdue reminder.
+//! Loan documents: the repayment schedule, and the parts that letters about a loan share.
 
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
@@ -50,7 +50,7 @@ impl DocumentSource<'_> {
 
     /// Returns whether day-end is known to collect the loan's arrears. A loan keeps the terms of its own product
     /// version, and only the current version can be looked up.
-    fn is_collected(&self, loan: &LoanResponse) -> Result<bool, DocumentError> {
+    pub(crate) fn is_collected(&self, loan: &LoanResponse) -> Result<bool, DocumentError> {
         let product = match self.connection.products(parse_id(&loan.product_id).into_iter().collect()) {
             Err(ConnectionError::Rejected(_)) => None,
             products => products?.pop().flatten(),
@@ -93,53 +93,6 @@ impl DocumentSource<'_> {
         document.add_fact(&fill!(texts.settles_today, date = today), entry.money_in(loan.payoff));
         document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(instalment_table(texts, &entry, loan.instalments.iter()));
-        Ok(document)
-    }
-
-    /// Builds the reminder letter for a borrower in arrears.
-    ///
-    /// # Errors
-    /// Returns an error if the loan does not exist, nothing is past due, or a ledger query fails.
-    pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
-        let texts = DocumentLabels::of(self.language);
-        let entry = self.loan(number)?;
-        let loan = &entry.loan;
-        if loan.overdue.total().0 <= 0 {
-            return Err(DocumentError::NothingToReport(message!(
-                "error-loan-is-not-past-due",
-                loan = entry.name
-            )));
-        }
-        let mut document = self.document_for(entry.account, texts.reminder);
-        document.file_name = format!("reminder-{}-{}", entry.name, loan.as_of);
-        let (amount, days) = (entry.money_in(loan.overdue.total()), loan.days_past_due.to_string());
-        let (account, name) =
-            (account_name(entry.account), document.holder.first().cloned().unwrap_or_default());
-        let day = Day::parse(&loan.as_of).map_or_else(String::new, |day| format_day(self.language, day));
-        document.add_fact(texts.made_on, day.clone());
-        document.add_fact(texts.loan, entry.name.clone());
-        let placeholders = [
-            ("name", name.as_str()),
-            ("amount", &amount),
-            ("loan", &entry.name),
-            ("days", &days),
-            ("account", &account),
-            ("day", &day),
-        ];
-        if let Some(custom) = self.settings.custom_text("reminder", self.language, &placeholders) {
-            document.text.push(custom);
-        } else {
-            document.text.push(self.greeting(&name));
-            document.text.push(if self.is_collected(loan)? {
-                fill!(texts.reminder_text, amount, loan = entry.name, days, account)
-            } else {
-                fill!(texts.reminder_text_manual, amount, loan = entry.name, days, account)
-            });
-            document.closing.push(texts.reminder_end.to_owned());
-        }
-        let overdue =
-            loan.instalments.iter().filter(|row| row.due_on < loan.as_of && row.outstanding.total().0 > 0);
-        document.table = Some(instalment_table(texts, &entry, overdue));
         Ok(document)
     }
 

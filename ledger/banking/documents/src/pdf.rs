@@ -285,6 +285,29 @@ pub(crate) fn write(
     settings: &DocumentSettings,
     fonts: &Fonts,
 ) -> Result<Vec<u8>, DocumentError> {
+    write_together(content, &[], settings, fonts)
+}
+
+/// Renders documents as one PDF, which has the title of the first. Each starts on a new page.
+pub(crate) fn write_together(
+    first: &CustomerDocument,
+    others: &[CustomerDocument],
+    settings: &DocumentSettings,
+    fonts: &Fonts,
+) -> Result<Vec<u8>, DocumentError> {
+    let mut document = PdfDocument::default();
+    for content in std::iter::once(first).chain(others) {
+        add_pages(&mut document, content, settings, fonts)?;
+    }
+    document.write(&DocumentInfo { title: &first.title, language: first.language.tag() }, fonts)
+}
+
+fn add_pages(
+    document: &mut PdfDocument,
+    content: &CustomerDocument,
+    settings: &DocumentSettings,
+    fonts: &Fonts,
+) -> Result<(), DocumentError> {
     let title = [settings.bank.as_str(), &content.title, content.holder.first().map_or("", String::as_str)];
     let title = title.iter().filter(|part| !part.is_empty()).copied().collect::<Vec<_>>().join(" · ");
     let mut layout = PageLayout { glyphs: GlyphCache::new(fonts), pages: Vec::new(), y: TOP, title };
@@ -309,16 +332,14 @@ pub(crate) fn write(
         layout.paragraph(DocumentLabels::of(content.language).unprintable, Style::muted(8.5));
     }
     add_footers(&mut layout, content, settings);
-    let info = DocumentInfo { title: &content.title, language: content.language.tag() };
     let PageLayout { mut glyphs, pages, .. } = layout;
-    let mut document = PdfDocument::default();
     for element in pages {
         for element in element {
-            draw(&mut document, &mut glyphs, element);
+            draw(document, &mut glyphs, element);
         }
         document.end_page();
     }
-    document.write(&info, fonts)
+    Ok(())
 }
 
 /// Adds the bank's footer and the page number to each page.

@@ -219,16 +219,11 @@ pub(super) fn remind(arguments: &Remind, json: bool) -> Result<Exit, Failure> {
     drop(books);
     let earlier = loans.len() - reminded;
     let mut text = translate_line!("cli-collections-reminded", reminded, earlier);
-    let mut without_letter = Vec::new();
     if let Some(folder) = &arguments.letters {
-        for loan in paper::write_reminders(&arguments.documents, &loans, folder)? {
-            text += &translate_line!("cli-collections-no-letter", loan = print::id(loan));
-            without_letter.push(loan.to_string());
-        }
+        paper::write_reminders(&arguments.documents, &loans, folder)?;
         text += &translate_line!("cli-collections-letters", folder = folder.display());
     }
-    let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters,
-        "without_letter": without_letter});
+    let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});
     print_stdout(&output(&document, json, || text)?)?;
     Ok(Exit::Done)
 }

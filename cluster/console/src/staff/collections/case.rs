@@ -1,6 +1,6 @@
 //! The collection case of one loan: contact details, contact notes, promises to pay and the responsible officer.
 
-use super::{loans_with_letters, promise_state};
+use super::promise_state;
 use crate::components::{facts, toolbar};
 use crate::error::Error;
 use crate::i18n::{Collections, MessageCatalog, fill};
@@ -95,7 +95,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         (strings.last_reminder, html! { @if let Some(day) = &case.reminded_on { (day.0) } }),
     ];
     let mut links = vec![(format!("/console/loans/{loan}"), strings.open_loan)];
-    if !loans_with_letters(&session, &[&case]).await.is_empty() {
+    if case.overdue.0 > 0 {
         links.push((format!("/console/loans/{loan}/reminder.pdf"), people.reminder_pdf));
     }
     let offered = CaseForm::ALL.into_iter().filter(|kind| kind.is_offered(&session));

@@ -1,7 +1,7 @@
 //! The work list: overdue loans or upcoming instalments, with contact details, and reminders in bulk.
 
-use super::{loans_with_letters, promise_state};
-use crate::components::tabs;
+use super::promise_state;
+use crate::components::{tabs, toolbar};
 use crate::error::Error;
 use crate::i18n::fill;
 use crate::layout::{self, Severity, TableColumn};
@@ -72,10 +72,9 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     let is_dues = shows_dues(&query);
     let view = |name: &str| address(PATH, &query, &[("view", name), ("after", "")]);
     let filter = loan_filter::fields(&session, &query).await;
-    let reminded: Vec<&CollectionCase> =
-        list.loans.iter().filter(|case| case.reminded_on.is_some()).collect();
-    let letters = loans_with_letters(&session, &reminded).await;
-    let table = table(&session, &list, &contacts, &letters, is_dues);
+    let reminded = list.loans.iter().filter(|case| case.reminded_on.is_some() && case.overdue.0 > 0);
+    let letters: Vec<String> = reminded.map(|case| case.loan_id.0.to_string()).collect();
+    let table = table(&session, &list, &contacts, is_dues);
     let body = html! {
         (tabs(strings.title, &[(view(""), strings.overdue, !is_dues), (view("due"), strings.falling_due, is_dues)]))
         form method="get" action=(PATH) { (selection_fields(&session, &query)) (filter) button.plain { (session.messages().staff.show) } }
@@ -91,6 +90,9 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
                     button { (strings.remind_selected) }
                 })) }
             } @else { (table) }
+        }
+        @if !letters.is_empty() {
+            (toolbar(&[(format!("{PATH}/letters.pdf?loans={}", letters.join(",")), strings.print_letters)]))
         }
         @if let Some(next) = &list.next {
             p { (show::link(&address(PATH, &query, &[("after", next.as_str())]), session.messages().frame.next)) }
@@ -119,13 +121,7 @@ fn selection_fields(session: &Session, query: &PageQuery) -> Markup {
     }
 }
 
-fn table(
-    session: &Session,
-    list: &WorkList,
-    contacts: &[CustomerDetails],
-    letters: &[u128],
-    is_dues: bool,
-) -> Markup {
+fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_dues: bool) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().collections);
     let columns = [
         TableColumn::Text(strings.borrower),
@@ -157,14 +153,14 @@ fn table(
             html! { (money(case.ledger, amount.0)) " " small.quiet { (currency(case.ledger)) } },
             html! { (money(case.ledger, case.principal.0)) },
             html! { (case.officer) @if !case.branch.is_empty() { br; small.quiet { (case.branch) } } },
-            follow_up(session, case, letters.contains(&case.loan_id.0)),
+            follow_up(session, case),
         ]
     };
     layout::list(&columns, &list.loans.iter().zip(contacts).map(row).collect::<Vec<_>>())
 }
 
 /// Renders a case's latest promise and reminder.
-fn follow_up(session: &Session, case: &CollectionCase, has_letter: bool) -> Markup {
+fn follow_up(session: &Session, case: &CollectionCase) -> Markup {
     let strings = &session.messages().collections;
     html! {
         @if let Some(promise) = case.promises.last() {
@@ -173,7 +169,7 @@ fn follow_up(session: &Session, case: &CollectionCase, has_letter: bool) -> Mark
         @if let Some(day) = &case.reminded_on {
             @let text = fill!(strings.reminded_on, day = day.0);
             div { small {
-                @if has_letter { (show::link(&format!("/console/loans/{}/reminder.pdf", id(case.loan_id.0)), &text)) } @else { (text) }
+                @if case.overdue.0 > 0 { (show::link(&format!("/console/loans/{}/reminder.pdf", id(case.loan_id.0)), &text)) } @else { (text) }
             } }
         }
     }

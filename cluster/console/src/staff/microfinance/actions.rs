@@ -176,12 +176,7 @@ pub(super) fn row_action(session: &Session, command: MicrofinanceForm, subject: 
 
 /// Renders the form that sets how cover lowers a product's provisions.
 pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> Markup {
-    layout::content(&offered(
-        session,
-        &[MicrofinanceForm::SetCoverPolicy],
-        &[("product_id", product.to_owned())],
-        &[],
-    ))
+    offered(session, &[MicrofinanceForm::SetCoverPolicy], &[("product_id", product.to_owned())], &[])
 }
 
 /// Returns the page that shows the result of a command.

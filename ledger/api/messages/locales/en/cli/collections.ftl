@@ -43,4 +43,3 @@ cli-collections-vintage = vintage
 cli-collections-months-on-book = months on book
 cli-collections-bad-30 = 30+ and written off
 cli-collections-bad-90 = 90+ and written off
-cli-collections-no-letter = Loan { $loan } is repaid from takings and has no reminder letter.

@@ -22,6 +22,7 @@ console-collections-remind-selected = Send reminders to the selected borrowers
 console-collections-reminded = Reminders recorded: { $loans }. Each reminded loan links to its letter.
 console-collections-not-reminded = Loans skipped: { $loans }. { $reason }
 console-collections-reminded-on = Reminder of { $day }
+console-collections-print-letters = Print the letters of the reminded loans on this page (PDF)
 console-collections-last-reminder = Last reminder
 
 ## The case of one loan.

@@ -33,6 +33,15 @@ console-servicing-reference-rate = Reference rate
 console-servicing-margin = Margin
 console-servicing-unearned-fee = Unearned fees
 
+## Repricing a product.
+
+console-servicing-reprice = Reprice open loans
+console-servicing-reprice-fixed-help = Every open loan of this product gets the new rate from that date, within the product's minimum and maximum. The rate for new loans does not change.
+console-servicing-reprice-floating-help = Every open loan of this product gets the new reference rate from that date, and keeps its margin. New loans use it at once.
+console-servicing-new-reference-rate = Reference rate (% a year)
+console-servicing-repriced = The open loans get the new rate from { $day }. The day-end of that date applies it, or the next one if the date is past.
+console-servicing-rate-kind-changed = The product has changed between a fixed and a floating rate. Open its page again.
+
 ## Loans repaid from takings.
 
 console-servicing-takings-loans = Loans repaid from takings

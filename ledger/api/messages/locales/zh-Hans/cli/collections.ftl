@@ -43,4 +43,3 @@ cli-collections-vintage = 放款月
 cli-collections-months-on-book = 账龄（月）
 cli-collections-bad-30 = 逾期 30+ 及核销
 cli-collections-bad-90 = 逾期 90+ 及核销
-cli-collections-no-letter = 贷款 { $loan } 按流水还款，没有提醒函。

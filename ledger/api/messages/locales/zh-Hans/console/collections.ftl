@@ -22,6 +22,7 @@ console-collections-remind-selected = 向所选借款人发送催收通知
 console-collections-reminded = 已登记 { $loans } 份催收通知，可在各笔贷款处打印通知书。
 console-collections-not-reminded = 已跳过 { $loans } 笔贷款。{ $reason }
 console-collections-reminded-on = { $day } 催收通知书
+console-collections-print-letters = 打印本页已催收贷款的通知书（PDF）
 console-collections-last-reminder = 最近催收通知
 
 ## The case of one loan.

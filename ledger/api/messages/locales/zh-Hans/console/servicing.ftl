@@ -31,6 +31,12 @@ console-servicing-sale-price = 转让价格
 console-servicing-sale-gain = 转让损益
 console-servicing-reference-rate = 基准利率
 console-servicing-margin = 加点
+console-servicing-reprice = 存量贷款重定价
+console-servicing-reprice-fixed-help = 本产品所有未结清贷款自该日起执行新利率，且不超出产品的利率上下限。新发放贷款的利率不变。
+console-servicing-reprice-floating-help = 本产品所有未结清贷款自该日起执行新的基准利率，加点不变。新发放贷款立即适用。
+console-servicing-new-reference-rate = 基准利率（年利率，%）
+console-servicing-repriced = 存量贷款自 { $day } 起执行新利率，在该日的日终调整；如该日已过，则在下一次日终调整。
+console-servicing-rate-kind-changed = 该产品的利率类型（固定或浮动）已变更，请重新打开产品页面。
 console-servicing-unearned-fee = 未摊销手续费
 
 ## Loans repaid from takings.

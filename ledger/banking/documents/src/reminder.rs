@@ -1,0 +1,129 @@
+//! The reminder letter for a borrower in arrears, on a loan with instalments or on a takings loan.
+
+use crate::error::DocumentError;
+use crate::loan::{LoanWithAccount, instalment_table};
+use crate::model::CustomerDocument;
+use crate::source::{DocumentSource, account_name};
+use fen_book::AccountId;
+use fen_connection::{ConnectionError, report_query};
+use fen_json::microfinance::TakingsLoanResponse;
+use fen_messages::labels::DocumentLabels;
+use fen_messages::{fill, message};
+use fen_terms::Day;
+use fen_workflows::formatting::{id, money_in};
+use fen_workflows::language::format_day;
+
+/// The arrears of a loan of either kind.
+struct OverdueLoan {
+    /// The loan id in display form.
+    name: String,
+    account: AccountId,
+    ledger: u32,
+    overdue: i128,
+    days_past_due: u32,
+    as_of: Option<Day>,
+    /// Whether day-end is known to collect the arrears from the account.
+    is_collected: bool,
+}
+
+impl DocumentSource<'_> {
+    /// Builds the reminder letter for a borrower in arrears.
+    ///
+    /// # Errors
+    /// Returns an error if the loan does not exist or is written off, nothing is past due, or a ledger query fails.
+    pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
+        match self.loan(number) {
+            Err(missing @ DocumentError::NotFound(_)) => {
+                self.takings_reminder(&self.takings_loan(number)?.ok_or(missing)?)
+            }
+            entry => self.instalment_reminder(&entry?),
+        }
+    }
+
+    fn takings_loan(&self, number: u128) -> Result<Option<TakingsLoanResponse>, DocumentError> {
+        match self.connection.run_report(report_query::TakingsLoans(vec![number])) {
+            // Nodes of an earlier release have no takings loans, and reject the query.
+            Err(ConnectionError::Rejected(_)) => Ok(None),
+            found => Ok(found?.pop().flatten()),
+        }
+    }
+
+    fn instalment_reminder(&self, entry: &LoanWithAccount) -> Result<CustomerDocument, DocumentError> {
+        let loan = &entry.loan;
+        let mut document = self.reminder_letter(&OverdueLoan {
+            name: entry.name.clone(),
+            account: entry.account,
+            ledger: entry.ledger,
+            overdue: loan.overdue.total().0,
+            days_past_due: loan.days_past_due,
+            as_of: Day::parse(&loan.as_of),
+            is_collected: self.is_collected(loan)?,
+        })?;
+        let overdue =
+            loan.instalments.iter().filter(|row| row.due_on < loan.as_of && row.outstanding.total().0 > 0);
+        document.table = Some(instalment_table(DocumentLabels::of(self.language), entry, overdue));
+        Ok(document)
+    }
+
+    fn takings_reminder(&self, loan: &TakingsLoanResponse) -> Result<CustomerDocument, DocumentError> {
+        let name = id(loan.id.0);
+        if loan.state == "written_off" {
+            return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
+        }
+        let today = self.connection.day_end_status()?.business_date;
+        let mut document = self.reminder_letter(&OverdueLoan {
+            name,
+            account: AccountId::new(loan.account_id.0),
+            ledger: loan.ledger,
+            overdue: loan.overdue.0,
+            days_past_due: loan.days_past_due,
+            as_of: today.and_then(|date| Day::from_number(date.get())),
+            is_collected: true,
+        })?;
+        document.add_fact(
+            DocumentLabels::of(self.language).open,
+            money_in(loan.ledger, loan.owed.0.unsigned_abs()),
+        );
+        Ok(document)
+    }
+
+    fn reminder_letter(&self, loan: &OverdueLoan) -> Result<CustomerDocument, DocumentError> {
+        if loan.overdue <= 0 {
+            return Err(DocumentError::NothingToReport(message!(
+                "error-loan-is-not-past-due",
+                loan = loan.name
+            )));
+        }
+        let texts = DocumentLabels::of(self.language);
+        let mut document = self.document_for(loan.account, texts.reminder);
+        let date = loan.as_of.map_or_else(String::new, |day| day.to_string());
+        document.file_name = format!("reminder-{}-{date}", loan.name);
+        let (amount, days) =
+            (money_in(loan.ledger, loan.overdue.unsigned_abs()), loan.days_past_due.to_string());
+        let (account, name) =
+            (account_name(loan.account), document.holder.first().cloned().unwrap_or_default());
+        let day = loan.as_of.map_or_else(String::new, |day| format_day(self.language, day));
+        document.add_fact(texts.made_on, day.clone());
+        document.add_fact(texts.loan, loan.name.clone());
+        let placeholders = [
+            ("name", name.as_str()),
+            ("amount", &amount),
+            ("loan", &loan.name),
+            ("days", &days),
+            ("account", &account),
+            ("day", &day),
+        ];
+        if let Some(custom) = self.settings.custom_text("reminder", self.language, &placeholders) {
+            document.text.push(custom);
+        } else {
+            document.text.push(self.greeting(&name));
+            document.text.push(if loan.is_collected {
+                fill!(texts.reminder_text, amount, loan = loan.name, days, account)
+            } else {
+                fill!(texts.reminder_text_manual, amount, loan = loan.name, days, account)
+            });
+            document.closing.push(texts.reminder_end.to_owned());
+        }
+        Ok(document)
+    }
+}
