@@ -163,7 +163,7 @@ async fn load_product(session: &Session, product_param: &str) -> Result<Value, E
 pub(super) async fn page(
     session: Session,
     product_param: String,
-    actions: fn(&Session, &str) -> Markup,
+    actions: fn(&Session, &Value) -> Markup,
 ) -> PageResult {
     let strings = &session.messages().staff;
     let product = load_product(&session, &product_param).await?;
@@ -191,7 +191,7 @@ pub(super) async fn page(
             (format!("/console/schedule?product={product_param}"), strings.calculator),
             (format!("/console/portfolio?product={product_param}"), strings.portfolio),
         ]))
-        (actions(&session, text(&product, "id")))
+        (actions(&session, &product))
         h2 { (strings.fixed_by_product) }
         (table(&columns, &specified.iter().map(row).collect::<Vec<_>>()))
         @if !open.is_empty() { h2 { (strings.set_per_loan) } p { (open.join(", ")) } }
@@ -216,7 +216,13 @@ fn format_term(ledger: u32, name: &str, value: &Value) -> String {
         Value::String(text) if MONEY.contains(&name) => {
             text.parse().map_or_else(|_| text.clone(), |minor| unsigned_money(ledger, minor))
         }
-        Value::String(text) if name.ends_with("_rate") || name.starts_with("rate_m") => format!("{text} %"),
+        Value::String(text)
+            if name.ends_with("_rate")
+                || name.starts_with("rate_m")
+                || ["reference", "margin"].contains(&name) =>
+        {
+            format!("{text} %")
+        }
         Value::Bool(flag) => (if *flag { strings.yes } else { strings.no }).to_owned(),
         Value::String(text) => show::display_term(text),
         Value::Array(items) => {
