@@ -1,0 +1,200 @@
+//! Card and wallet authorisations: a JSON API for a card processor, on the ledger's reservations.
+//!
+//! ```text
+//! JSON -> message.rs      a valid message
+//!      -> registry.rs     the card: its account, programme and status
+//!      -> transaction.rs  plans for the message, given the steps so far and the rules of config.rs
+//!      -> history.rs      one linked chain: the record of the step, and the transfers of its plan
+//! ```
+//!
+//! **Invariants.** All state is in the ledger. A message has at most one step, which is posted atomically with its
+//! transfers, so it takes effect once, whichever instances receive it and wherever they stop. The settlement account is
+//! credited with every capture and debited with every refund, in full.
+//!
+//! **Not implemented.** ISO 8583, currency conversion, partial approvals, fees and chargebacks.
+
+mod api;
+pub mod arguments;
+mod config;
+mod history;
+mod message;
+#[cfg(test)]
+mod model_tests;
+mod registry;
+#[cfg(test)]
+mod test_bank;
+#[cfg(test)]
+mod tests;
+mod token;
+mod transaction;
+
+pub use api::{ApiError, ApiRequest};
+pub use config::CardsConfig;
+
+use arguments::CardCommand;
+use config::ProgrammeId;
+use fen_book::AccountId;
+use fen_connection::Connection;
+use fen_terms::Currency;
+use history::History;
+use message::{MessageRequest, format_amount};
+use registry::{BankAccounts, Card};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use token::{CardToken, check_identifier, looks_like_card_number};
+use transaction::{CardStep, CardTransaction};
+
+/// The card API. Any number of instances can serve the same cards.
+pub struct Cards {
+    config: CardsConfig,
+    ledger: Arc<dyn Connection>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct IssueRequest {
+    card: String,
+    account: String,
+    programme: Option<String>,
+}
+
+/// Parses a body. A parser's error quotes the offending value, so it is withheld if that may be a card number.
+fn parse_body<T: serde::de::DeserializeOwned>(request: &ApiRequest<'_>) -> Result<T, ApiError> {
+    request.json().map_err(|error| {
+        if error.to_string().split(['`', '"']).any(looks_like_card_number) {
+            ApiError::Invalid("the body is invalid, and seems to contain a card number".to_owned())
+        } else {
+            error
+        }
+    })
+}
+
+fn describe_totals(state: &CardTransaction, currency: Currency) -> Value {
+    let amount = |amount| format_amount(amount, currency);
+    json!({
+        "closed": state.is_closed,
+        "currency": currency.code(),
+        "approved": amount(state.approved),
+        "reserved": amount(state.reserved),
+        "captured": amount(state.captured),
+        "refunded": amount(state.refunded),
+        "suspense_debits": amount(state.suspense_debits),
+        "suspense_credits": amount(state.suspense_credits),
+    })
+}
+
+fn describe_step(step: &CardStep, currency: Currency) -> Value {
+    let result = match step.decline {
+        Some(_) => "declined",
+        None if step.message.kind.is_request() => "approved",
+        None => "accepted",
+    };
+    let amount = format_amount(step.message.amount, currency);
+    json!({"type": step.message.kind, "amount": amount, "result": result, "reason": step.decline})
+}
+
+impl Cards {
+    /// Creates the API. This does not contact the ledger.
+    pub fn open(config: &CardsConfig, ledger: Arc<dyn Connection>) -> Result<Self, ApiError> {
+        Ok(Self { config: config.clone(), ledger })
+    }
+
+    /// Serves a request, and returns the HTTP status and body. Returns `None` if the path is not under `/v1/cards`.
+    pub fn handle(&self, request: &ApiRequest<'_>) -> Option<(u16, Value)> {
+        let segments = request.segments();
+        let route = segments.strip_prefix(&["v1", "cards"])?;
+        Some(self.route(request, route).map_or_else(|error| error.to_response(), |body| (200, body)))
+    }
+
+    fn route(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
+        let ledger = &*self.ledger;
+        let card = match (request.method, route) {
+            ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
+            ("GET", [card, "transactions", id]) => return self.show_transaction(CardToken::parse(card)?, id),
+            ("POST", []) => self.issue(&parse_body(request)?)?,
+            ("GET", [card]) => Card::load(ledger, CardToken::parse(card)?)?,
+            ("POST", [card, "block"]) => Card::set_blocked(ledger, CardToken::parse(card)?, true)?,
+            ("POST", [card, "unblock"]) => Card::set_blocked(ledger, CardToken::parse(card)?, false)?,
+            _ => return Err(ApiError::NotFound("no such route".to_owned())),
+        };
+        let accounts = BankAccounts::of(card.currency);
+        let programme = (card.programme != ProgrammeId::default())
+            .then(|| self.config.programme_name(card.programme).unwrap_or("(not configured)"));
+        Ok(json!({
+            "status": if card.is_blocked { "blocked" } else { "active" },
+            "account": card.account.to_string(),
+            "currency": card.currency.code(),
+            "programme": programme,
+            "settlement_account": format!("{:#x}", accounts.settlement.get()),
+            "suspense_account": format!("{:#x}", accounts.suspense.get()),
+        }))
+    }
+
+    fn issue(&self, request: &IssueRequest) -> Result<Card, ApiError> {
+        let token = CardToken::parse(&request.card)?;
+        let account: AccountId = request
+            .account
+            .parse()
+            .map_err(|_| ApiError::Invalid("account must be an account id".to_owned()))?;
+        let programme = request.programme.as_deref().map(ProgrammeId::of);
+        if programme.is_some_and(|programme| self.config.programme_name(programme).is_none()) {
+            return Err(ApiError::Invalid("the programme is not configured".to_owned()));
+        }
+        Card::issue(&*self.ledger, token, account, programme.unwrap_or_default())
+    }
+
+    fn execute(&self, request: &MessageRequest) -> Result<Value, ApiError> {
+        let card = Card::load(&*self.ledger, request.token()?)?;
+        let message = request.validate(card.currency)?;
+        let mut history = TransactionHistory::load(&*self.ledger, card, request.transaction())?;
+        let ((step, state), is_duplicate) = history.execute(message, &self.config)?;
+        let mut response = describe_step(&step, card.currency);
+        response["duplicate"] = is_duplicate.into();
+        response["transaction"] = describe_totals(&state, card.currency);
+        Ok(response)
+    }
+
+    fn show_transaction(&self, token: CardToken, id: &str) -> Result<Value, ApiError> {
+        let card = Card::load(&*self.ledger, token)?;
+        let history = TransactionHistory::load(&*self.ledger, card, id)?;
+        if history.entries.is_empty() {
+            return Err(ApiError::NotFound("the card has no such transaction".to_owned()));
+        }
+        let mut state = history.state();
+        if state.reserved > 0 {
+            // A timeout gets a step only when the next message arrives.
+            let pendings = self.ledger.position(card.account)?.map(|position| position.pendings);
+            if !pendings.iter().flatten().any(|pending| pending.id == history.reservation) {
+                (state.reserved, state.is_closed) = (0, true);
+            }
+        }
+        let mut response = describe_totals(&state, card.currency);
+        response["reference"] = history.reference.to_string().into();
+        response["steps"] =
+            history.entries.iter().map(|(step, _)| describe_step(step, card.currency)).collect();
+        Ok(response)
+    }
+}
+
+/// Returns the method, path and body of the request for a command. A card number is rejected before it is sent.
+pub fn request(command: &CardCommand) -> Result<(&'static str, String, Vec<u8>), String> {
+    let (CardCommand::Issue { card, .. }
+    | CardCommand::Block { card }
+    | CardCommand::Unblock { card }
+    | CardCommand::Show { card, .. }) = command;
+    CardToken::parse(card).map_err(|error| error.to_string())?;
+    Ok(match command {
+        CardCommand::Issue { account, programme, .. } => {
+            let body = json!({"card": card, "account": account, "programme": programme});
+            ("POST", "/v1/cards".to_owned(), body.to_string().into_bytes())
+        }
+        CardCommand::Block { .. } => ("POST", format!("/v1/cards/{card}/block"), Vec::new()),
+        CardCommand::Unblock { .. } => ("POST", format!("/v1/cards/{card}/unblock"), Vec::new()),
+        CardCommand::Show { transaction: None, .. } => ("GET", format!("/v1/cards/{card}"), Vec::new()),
+        CardCommand::Show { transaction: Some(id), .. } => {
+            check_identifier("transaction", id).map_err(|error| error.to_string())?;
+            ("GET", format!("/v1/cards/{card}/transactions/{id}"), Vec::new())
+        }
+    })
+}

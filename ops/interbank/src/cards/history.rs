@@ -1,0 +1,219 @@
+//! Stores the steps of a card transaction in the ledger, each atomically with the money that it moves.
+//!
+//! A transaction is a [record log](crate::record_log) on the cardholder's shard. The record of a step is a transfer
+//! between the suspense account and the settlement account:
+//!
+//! | field | content |
+//! |---|---|
+//! | `amount` | the part that goes to suspense, usually zero |
+//! | `user_data_128` | the hash of the message's id in the upper half, and its amount in the lower |
+//! | `user_data_64` | the amount of the reservation after the step |
+//! | `user_data_32` | from the highest byte: the decline reason; the type, plus 128 if final; the category in two bytes |
+
+use super::api::ApiError;
+use super::config::CardsConfig;
+use super::message::{CardMessage, CardMessageKind};
+use super::registry::{ATTEMPTS_MAX, BankAccounts, Card, contended};
+use super::token::check_identifier;
+use super::transaction::{CardStep, CardTransaction, Decline, StepPlan};
+use crate::record_log::{Appended, RecordLog, customer_of, digest, halves};
+use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags, TransferId};
+use fen_connection::Connection;
+
+const STEP_RECORD_CODE: u16 = 9_701;
+const PURCHASE_CODE: u16 = 9_702;
+const REFUND_CODE: u16 = 9_703;
+const FINAL_BIT: u8 = 128;
+const NO_CATEGORY: u16 = u16::MAX;
+
+fn reversed(transfer: &Transfer) -> Transfer {
+    Transfer {
+        debit_account_id: transfer.credit_account_id,
+        credit_account_id: transfer.debit_account_id,
+        ..*transfer
+    }
+}
+
+fn encode(card: &Card, step: &CardStep) -> Transfer {
+    let message = step.message;
+    let [high, low] = message.category.unwrap_or(NO_CATEGORY).to_be_bytes();
+    let kind = message.kind as u8 | if message.is_final { FINAL_BIT } else { 0 };
+    let record = Transfer {
+        amount: Amount::new(step.suspense),
+        user_data_128: u128::from(message.key) << 64 | message.amount,
+        user_data_64: halves(step.reserved).1,
+        user_data_32: u32::from_be_bytes([step.decline.map_or(0, |decline| decline as u8), kind, high, low]),
+        ..card.empty_record(STEP_RECORD_CODE)
+    };
+    if message.kind == CardMessageKind::Refund { reversed(&record) } else { record }
+}
+
+fn decode(record: &Transfer) -> Option<CardStep> {
+    let [decline, kind, high, low] = record.user_data_32.to_be_bytes();
+    let (key, amount) = halves(record.user_data_128);
+    let message = CardMessage {
+        key,
+        kind: CardMessageKind::ALL.into_iter().find(|known| *known as u8 == kind & !FINAL_BIT)?,
+        amount: amount.into(),
+        category: Some(u16::from_be_bytes([high, low])).filter(|category| *category != NO_CATEGORY),
+        is_final: kind & FINAL_BIT != 0,
+    };
+    let decline = match decline {
+        0 => None,
+        number => Some(Decline::ALL.into_iter().find(|known| *known as u8 == number)?),
+    };
+    Some(CardStep { message, decline, reserved: record.user_data_64.into(), suspense: record.amount.get() })
+}
+
+/// A step and the state that it led to.
+pub(super) type StepAndState = (CardStep, CardTransaction);
+
+/// The steps of one transaction that have been read or written so far.
+pub(super) struct TransactionHistory<'a> {
+    ledger: &'a dyn Connection,
+    card: Card,
+    /// The hash of the card and the transaction's id. It is the `user_data_128` of the cardholder's transfers.
+    pub(super) reference: u128,
+    log: RecordLog,
+    pub(super) entries: Vec<StepAndState>,
+    /// The id of the latest reservation.
+    pub(super) reservation: TransferId,
+}
+
+impl<'a> TransactionHistory<'a> {
+    pub(super) fn load(ledger: &'a dyn Connection, card: Card, transaction: &str) -> Result<Self, ApiError> {
+        check_identifier("transaction", transaction)?;
+        let reference = digest(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
+        let log = RecordLog::new(reference, customer_of(card.account.get()));
+        let mut history =
+            Self { ledger, card, reference, log, entries: Vec::new(), reservation: TransferId::ZERO };
+        history.refresh()?;
+        Ok(history)
+    }
+
+    pub(super) fn state(&self) -> CardTransaction {
+        self.entries.last().map(|(_, state)| *state).unwrap_or_default()
+    }
+
+    fn refresh(&mut self) -> Result<(), ApiError> {
+        for record in self.log.read(self.ledger)? {
+            let unreadable =
+                || ApiError::Unavailable(format!("this release cannot read the card record {}", record.id));
+            self.push(decode(&record).ok_or_else(unreadable)?);
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, step: CardStep) {
+        let state = self.state();
+        if step.reserved != state.reserved {
+            self.reservation = self.next_id(&step, b"reserve");
+        }
+        self.entries.push((step, state.after(&step)));
+    }
+
+    /// Returns the id of a transfer of the next step. A rejection consumes the id, so each plan has ids of its own.
+    fn next_id(&self, step: &CardStep, purpose: &[u8]) -> TransferId {
+        let numbers = [
+            self.reference,
+            self.entries.len() as u128,
+            step.message.key.into(),
+            step.reserved,
+            step.suspense,
+        ];
+        TransferId::new(digest(&[purpose, &numbers.map(u128::to_be_bytes).concat()]))
+    }
+
+    /// Returns the transfers on the cardholder's account. A reservation cannot change, so it is resolved and replaced.
+    fn transfers(&self, plan: &StepPlan, expiry_seconds: u32) -> Vec<Transfer> {
+        let (step, reserved) = (&plan.step, self.state().reserved);
+        let is_refund = step.message.kind == CardMessageKind::Refund;
+        let transfer = |purpose: &[u8], amount: u128, flags: TransferFlags| Transfer {
+            id: self.next_id(step, purpose),
+            debit_account_id: self.card.account,
+            credit_account_id: BankAccounts::of(self.card.currency).settlement,
+            amount: Amount::new(amount),
+            user_data_128: self.reference,
+            user_data_32: step.message.category.or(self.state().category).unwrap_or_default().into(),
+            flags,
+            ..self.card.empty_record(if is_refund { REFUND_CODE } else { PURCHASE_CODE })
+        };
+        let mut transfers = Vec::new();
+        if step.reserved != reserved && reserved > 0 {
+            let flags = match plan.posted {
+                0 => TransferFlags::VOID_PENDING_TRANSFER,
+                _ => TransferFlags::POST_PENDING_TRANSFER,
+            };
+            transfers
+                .push(Transfer { pending_id: self.reservation, ..transfer(b"resolve", plan.posted, flags) });
+        }
+        if step.reserved != reserved && step.reserved > 0 {
+            let timeout = TimeoutSeconds::new(expiry_seconds);
+            transfers
+                .push(Transfer { timeout, ..transfer(b"reserve", step.reserved, TransferFlags::PENDING) });
+        }
+        if plan.direct > 0 {
+            let debit = transfer(b"direct", plan.direct, TransferFlags::NONE);
+            transfers.push(if is_refund { reversed(&debit) } else { debit });
+        }
+        transfers
+    }
+
+    fn append(&mut self, step: CardStep, transfers: &[Transfer]) -> Result<Appended, ApiError> {
+        let appended = self.log.append(self.ledger, &encode(&self.card, &step), transfers)?;
+        match appended {
+            Appended::Done(_) => self.push(step),
+            Appended::Conflict => self.refresh()?,
+            Appended::Rejected(_) => {}
+        }
+        Ok(appended)
+    }
+
+    /// Tries to add a step for a message. Returns `false` if another step was added instead.
+    fn try_execute(&mut self, message: CardMessage, config: &CardsConfig) -> Result<bool, ApiError> {
+        let state = self.state();
+        let terms = config.terms(self.card.programme, message.category.or(state.category));
+        for plan in state.plans(message, terms, self.card.is_blocked) {
+            let mut appended = self.append(plan.step, &self.transfers(&plan, terms.expiry_seconds))?;
+            if let Appended::Rejected(status) = appended {
+                if matches!(
+                    status,
+                    Status::PendingTransferExpired
+                        | Status::PendingTransferAlreadyVoided
+                        | Status::PendingTransferAlreadyPosted
+                ) {
+                    self.append(
+                        CardStep { message: CardMessage::TIMEOUT, decline: None, reserved: 0, suspense: 0 },
+                        &[],
+                    )?;
+                    return Ok(false);
+                }
+                if !message.kind.is_request() {
+                    continue;
+                }
+                appended = self.append(state.record_only(message, Some(Decline::of(status))).step, &[])?;
+            }
+            return Ok(appended != Appended::Conflict);
+        }
+        Err(ApiError::Unavailable("the ledger rejected every way to book the message".to_owned()))
+    }
+
+    /// Executes a message unless it has a step. Returns its entry, and whether it had one already.
+    pub(super) fn execute(
+        &mut self,
+        message: CardMessage,
+        config: &CardsConfig,
+    ) -> Result<(StepAndState, bool), ApiError> {
+        let mut is_new = false;
+        for _ in 0..ATTEMPTS_MAX {
+            match self.entries.iter().find(|(step, _)| step.message.key == message.key) {
+                Some(entry) if entry.0.message == message => return Ok((*entry, !is_new)),
+                Some(_) => {
+                    return Err(ApiError::Conflict("the id belongs to a different message".to_owned()));
+                }
+                None => is_new = self.try_execute(message, config)?,
+            }
+        }
+        Err(contended())
+    }
+}

@@ -1,0 +1,149 @@
+//! The messages of a card processor, and their validation.
+
+use super::api::ApiError;
+use super::config::parse_category;
+use super::token::{CardToken, check_identifier};
+use crate::record_log::{digest, halves};
+use fen_terms::Currency;
+use serde::{Deserialize, Serialize};
+
+/// The largest amount of a message or a reservation, in minor units.
+pub(super) const AMOUNT_MAX: u128 = 1_000_000_000_000_000;
+
+/// The type of a message. The numbers are stored in the ledger.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum CardMessageKind {
+    #[serde(alias = "authorize")]
+    Authorise = 1,
+    Increment = 2,
+    Capture = 3,
+    Reverse = 4,
+    Expire = 5,
+    Refund = 6,
+    /// A final capture without an authorisation.
+    Present = 7,
+}
+
+impl CardMessageKind {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Authorise,
+        Self::Increment,
+        Self::Capture,
+        Self::Reverse,
+        Self::Expire,
+        Self::Refund,
+        Self::Present,
+    ];
+
+    /// Returns whether the bank may decline the message. The other types report what has already happened.
+    pub(super) fn is_request(self) -> bool {
+        matches!(self, Self::Authorise | Self::Increment)
+    }
+}
+
+/// A valid message, without its card and transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct CardMessage {
+    /// The hash of the message's id, or zero for an expiry that the ledger reported.
+    pub(super) key: u64,
+    pub(super) kind: CardMessageKind,
+    pub(super) amount: u128,
+    pub(super) category: Option<u16>,
+    /// Whether the message releases the reservation for good.
+    pub(super) is_final: bool,
+}
+
+impl CardMessage {
+    /// Records that the reservation timed out in the ledger, or that somebody else resolved it.
+    pub(super) const TIMEOUT: Self =
+        Self { key: 0, kind: CardMessageKind::Expire, amount: 0, category: None, is_final: true };
+}
+
+/// The body of `POST /v1/cards/messages`.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct MessageRequest {
+    id: String,
+    #[serde(rename = "type")]
+    kind: CardMessageKind,
+    card: String,
+    transaction: String,
+    amount: Option<String>,
+    currency: Option<String>,
+    mcc: Option<String>,
+    #[serde(rename = "final")]
+    is_final: Option<bool>,
+}
+
+/// Parses an amount in major units, such as `12.50`.
+fn parse_amount(text: &str, currency: Currency) -> Option<u128> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let decimals = usize::from(currency.decimals());
+    let is_number = !whole.is_empty()
+        && !text.ends_with('.')
+        && fraction.len() <= decimals
+        && whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit());
+    format!("{whole}{fraction:0<decimals$}").parse().ok().filter(|amount| is_number && *amount <= AMOUNT_MAX)
+}
+
+/// Formats minor units as major units.
+pub(super) fn format_amount(amount: u128, currency: Currency) -> String {
+    let (decimals, unit) = (usize::from(currency.decimals()), 10_u128.pow(currency.decimals().into()));
+    if decimals == 0 { amount.to_string() } else { format!("{}.{:0decimals$}", amount / unit, amount % unit) }
+}
+
+impl MessageRequest {
+    pub(super) fn token(&self) -> Result<CardToken, ApiError> {
+        CardToken::parse(&self.card)
+    }
+
+    pub(super) fn transaction(&self) -> &str {
+        &self.transaction
+    }
+
+    /// Validates the message for a card in `currency`.
+    pub(super) fn validate(&self, currency: Currency) -> Result<CardMessage, ApiError> {
+        let invalid = |message: &str| ApiError::Invalid(message.to_owned());
+        check_identifier("id", &self.id)?;
+        let kind = self.kind;
+        if self.currency.as_deref().map_or(self.amount.is_some(), |code| code != currency.code()) {
+            return Err(invalid(&format!(
+                "currency must be {}, the card's billing currency",
+                currency.code()
+            )));
+        }
+        let amount = match (&self.amount, kind) {
+            (None, CardMessageKind::Reverse | CardMessageKind::Expire) => 0,
+            (None, _) => return Err(invalid("amount is missing")),
+            (Some(_), CardMessageKind::Expire) => return Err(invalid("an expiry has no amount")),
+            (Some(text), _) => parse_amount(text, currency)
+                .filter(|amount| *amount > 0 || kind == CardMessageKind::Authorise)
+                .ok_or_else(|| {
+                    invalid(&format!(
+                        "amount must be positive, with at most {} decimals, and at most {}",
+                        currency.decimals(),
+                        format_amount(AMOUNT_MAX, currency)
+                    ))
+                })?,
+        };
+        let category = match &self.mcc {
+            Some(text) => Some(parse_category(text).ok_or_else(|| invalid("mcc must be four digits"))?),
+            None if matches!(
+                kind,
+                CardMessageKind::Reverse | CardMessageKind::Expire | CardMessageKind::Refund
+            ) =>
+            {
+                None
+            }
+            None => return Err(invalid("mcc is missing")),
+        };
+        let is_final = match (kind, self.is_final) {
+            (CardMessageKind::Capture, is_final) => is_final == Some(true),
+            (_, Some(_)) => return Err(invalid("only a capture can have the field final")),
+            (_, None) => kind == CardMessageKind::Present || self.amount.is_none(),
+        };
+        let key = halves(digest(&[b"message", self.id.as_bytes()])).0.max(1);
+        Ok(CardMessage { key, kind, amount, category, is_final })
+    }
+}

@@ -1,0 +1,55 @@
+//! Card tokens. A token is an opaque string from the processor, and only its hash reaches the ledger.
+
+use super::api::ApiError;
+use crate::record_log::digest;
+
+/// The hash of a valid token.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct CardToken(pub(super) u128);
+
+fn has_luhn_check_digit(digits: &str) -> bool {
+    let weigh = |(index, digit): (usize, u8)| {
+        let value = u32::from(digit - b'0') << (index % 2);
+        value / 10 + value % 10
+    };
+    digits.bytes().rev().enumerate().map(weigh).sum::<u32>().is_multiple_of(10)
+}
+
+/// Returns whether a text is, or contains, a primary account number.
+pub(super) fn looks_like_card_number(text: &str) -> bool {
+    let compact: String = text.chars().filter(char::is_ascii_alphanumeric).collect();
+    // A mistyped number is as sensitive as a correct one.
+    if compact.bytes().all(|byte| byte.is_ascii_digit()) && compact.len() >= 12 {
+        return true;
+    }
+    // UUIDs and hashes contain long runs of digits by chance.
+    let is_identifier = |field: &str| field.len() >= 32 && field.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let has_number = |text: &str| {
+        text.split(|character: char| !character.is_ascii_digit())
+            .any(|digits| (13..=19).contains(&digits.len()) && has_luhn_check_digit(digits))
+    };
+    let fields: Vec<String> = text.split('_').map(|field| field.replace('-', "")).collect();
+    if fields.iter().any(|field| is_identifier(field)) {
+        return fields.iter().any(|field| !is_identifier(field) && has_number(field));
+    }
+    has_number(text) || has_number(&compact)
+}
+
+/// Checks a token or an id. The error does not repeat the text, which may be a card number.
+pub(super) fn check_identifier(field: &str, text: &str) -> Result<(), ApiError> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+    if (1..=128).contains(&text.len()) && text.bytes().all(is_allowed) {
+        return Ok(());
+    }
+    Err(ApiError::Invalid(format!("{field} must be 1 to 128 ASCII letters, digits, hyphens or underscores")))
+}
+
+impl CardToken {
+    pub(super) fn parse(text: &str) -> Result<Self, ApiError> {
+        if looks_like_card_number(text) {
+            return Err(ApiError::Invalid("card looks like a card number; send an opaque token".to_owned()));
+        }
+        check_identifier("card", text)?;
+        Ok(Self(digest(&[b"card", text.as_bytes()])))
+    }
+}

@@ -1,0 +1,187 @@
+//! The rules of a card transaction. This module does no I/O.
+//!
+//! A transaction is the fold of its [`CardStep`]s. The amount to reserve is what was approved, less what was captured or
+//! reversed, and nothing after a final message. This does not depend on the order of the messages.
+
+use super::config::CardTerms;
+use super::message::{AMOUNT_MAX, CardMessage, CardMessageKind};
+use fen_book::CreateTransferStatus as Status;
+use serde::Serialize;
+
+/// The reason for declining a request. The numbers are stored in the ledger.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Decline {
+    InsufficientFunds = 1,
+    CardBlocked = 2,
+    CategoryNotAllowed = 3,
+    ExceedsLimit = 4,
+    AccountRestricted = 5,
+    TransactionClosed = 6,
+    AlreadyAuthorised = 7,
+    /// The ledger rejected an earlier delivery, whose reason was lost before it was recorded.
+    DoNotHonour = 8,
+}
+
+impl Decline {
+    pub(super) const ALL: [Self; 8] = [
+        Self::InsufficientFunds,
+        Self::CardBlocked,
+        Self::CategoryNotAllowed,
+        Self::ExceedsLimit,
+        Self::AccountRestricted,
+        Self::TransactionClosed,
+        Self::AlreadyAuthorised,
+        Self::DoNotHonour,
+    ];
+
+    /// Classifies the ledger's rejection of a reservation.
+    pub(super) fn of(status: Status) -> Self {
+        const LIMITS: [Status; 7] = [
+            Status::ExceedsPaymentMax,
+            Status::ExceedsDayMax,
+            Status::ExceedsTotalMax,
+            Status::ExceedsPaymentsMax,
+            Status::ExceedsCustomerDayMax,
+            Status::ExceedsCustomerYearMax,
+            Status::ExceedsCustomerOwedMax,
+        ];
+        if matches!(status, Status::ExceedsCredits | Status::ExceedsHolds) {
+            Self::InsufficientFunds
+        } else if LIMITS.contains(&status) {
+            Self::ExceedsLimit
+        } else if status == Status::IdAlreadyFailed {
+            Self::DoNotHonour
+        } else {
+            Self::AccountRestricted
+        }
+    }
+}
+
+/// A message and its effect.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct CardStep {
+    pub(super) message: CardMessage,
+    pub(super) decline: Option<Decline>,
+    /// The amount of the reservation afterwards.
+    pub(super) reserved: u128,
+    /// The part of a capture or refund that goes to the suspense account instead of the cardholder's.
+    pub(super) suspense: u128,
+}
+
+/// One way to execute a message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct StepPlan {
+    pub(super) step: CardStep,
+    /// The amount that is posted from the reservation.
+    pub(super) posted: u128,
+    /// The amount that is debited without a reservation, or credited if the message is a refund.
+    pub(super) direct: u128,
+}
+
+/// The state of a transaction. Amounts are in minor units.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
+pub(super) struct CardTransaction {
+    pub(super) approved: u128,
+    pub(super) reversed: u128,
+    pub(super) captured: u128,
+    pub(super) refunded: u128,
+    pub(super) reserved: u128,
+    /// The captured amount that the suspense account paid.
+    pub(super) suspense_debits: u128,
+    /// The refunded amount that the suspense account received.
+    pub(super) suspense_credits: u128,
+    pub(super) is_closed: bool,
+    is_authorised: bool,
+    /// The category of the first approved request.
+    pub(super) category: Option<u16>,
+}
+
+impl CardTransaction {
+    pub(super) fn after(mut self, step: &CardStep) -> Self {
+        let CardMessage { kind, amount, category, is_final, .. } = step.message;
+        if step.decline.is_some() {
+            return self;
+        }
+        match kind {
+            CardMessageKind::Authorise | CardMessageKind::Increment => {
+                self.approved += amount;
+                self.is_authorised |= kind == CardMessageKind::Authorise;
+                self.category = self.category.or(category);
+            }
+            CardMessageKind::Capture | CardMessageKind::Present => {
+                self.captured += amount;
+                self.suspense_debits += step.suspense;
+            }
+            CardMessageKind::Refund => {
+                self.refunded += amount;
+                self.suspense_credits += step.suspense;
+            }
+            CardMessageKind::Reverse | CardMessageKind::Expire => self.reversed += amount,
+        }
+        Self { reserved: step.reserved, is_closed: self.is_closed || is_final, ..self }
+    }
+
+    /// Returns the approved amount that can still be captured.
+    fn outstanding(&self) -> u128 {
+        if self.is_closed { 0 } else { self.approved.saturating_sub(self.reversed + self.captured) }
+    }
+
+    /// Returns the plan that records a message and moves nothing.
+    pub(super) fn record_only(&self, message: CardMessage, decline: Option<Decline>) -> StepPlan {
+        StepPlan {
+            step: CardStep { message, decline, reserved: self.reserved, suspense: 0 },
+            posted: 0,
+            direct: 0,
+        }
+    }
+
+    /// Returns the ways to execute a message, best first. Each is tried if the ledger rejects the one before. A request
+    /// has one plan, and is declined if that is rejected.
+    pub(super) fn plans(&self, message: CardMessage, terms: CardTerms, is_blocked: bool) -> Vec<StepPlan> {
+        let amount = message.amount;
+        let unchanged = self.record_only(message, None);
+        let next = self.after(&unchanged.step);
+        let plan = |reserved, posted, direct, suspense| StepPlan {
+            step: CardStep { reserved, suspense, ..unchanged.step },
+            posted,
+            direct,
+        };
+        match message.kind {
+            CardMessageKind::Authorise | CardMessageKind::Increment => {
+                let limit = terms.transaction_max.map_or(AMOUNT_MAX, |limit| AMOUNT_MAX.min(limit.into()));
+                let checks = [
+                    (self.is_closed, Decline::TransactionClosed),
+                    (
+                        self.is_authorised && message.kind == CardMessageKind::Authorise,
+                        Decline::AlreadyAuthorised,
+                    ),
+                    (is_blocked, Decline::CardBlocked),
+                    (!terms.is_allowed, Decline::CategoryNotAllowed),
+                    (next.approved.saturating_sub(next.reversed) > limit, Decline::ExceedsLimit),
+                ];
+                vec![match checks.into_iter().find(|(fails, _)| *fails) {
+                    Some((_, decline)) => self.record_only(message, Some(decline)),
+                    None => plan(next.outstanding(), 0, 0, 0),
+                }]
+            }
+            CardMessageKind::Capture | CardMessageKind::Present => {
+                let posted = amount.min(self.reserved);
+                let (excess, remainder) = (amount - posted, next.outstanding().min(self.reserved - posted));
+                // A merchant must not bypass the card's rules by presenting without an approval.
+                let may_debit = self.approved > 0 || (terms.is_allowed && !is_blocked);
+                let preferred = (may_debit || excess == 0).then(|| plan(remainder, posted, excess, 0));
+                preferred.into_iter().chain([plan(0, posted, 0, excess), plan(0, 0, 0, amount)]).collect()
+            }
+            // If the ledger rejects a smaller reservation, the larger one stays until the transaction ends.
+            CardMessageKind::Reverse | CardMessageKind::Expire => {
+                vec![plan(next.outstanding().min(self.reserved), 0, 0, 0), unchanged]
+            }
+            CardMessageKind::Refund => {
+                // The cardholder gets no refund of what they have not paid.
+                let unpaid = amount.min(self.suspense_debits.saturating_sub(self.suspense_credits));
+                vec![plan(self.reserved, 0, amount - unpaid, unpaid), plan(self.reserved, 0, 0, amount)]
+            }
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! Append-only logs whose records are transfers in the ledger.
+//!
+//! A record's id is derived from the log's name and the record's position. The ledger accepts each id once, so an
+//! append is a compare-and-swap: of two writers that have read the same records, one succeeds and the other gets
+//! [`Appended::Conflict`]. Transfers that are linked to a record are posted with it or not at all.
+//!
+//! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position.
+
+use fen_book::{CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_connection::{Connection, ConnectionError};
+use sha2::{Digest as _, Sha256};
+
+/// The number of positions in the first lookup. Most logs are shorter.
+const WINDOW_MIN: u64 = 8;
+const WINDOW_MAX: u64 = 4_096;
+
+/// Returns 128 bits of the SHA-256 hash of a list of fields. Stored ids depend on it, so it must never change.
+pub(crate) fn digest(fields: &[&[u8]]) -> u128 {
+    let mut hasher = Sha256::new();
+    for field in fields {
+        hasher.update((field.len() as u64).to_be_bytes());
+        hasher.update(field);
+    }
+    hasher.finalize().iter().take(16).fold(0, |value, byte| value << 8 | u128::from(*byte))
+}
+
+/// Returns the upper and the lower half of a value.
+pub(crate) fn halves(value: u128) -> (u64, u64) {
+    let lower = |value: u128| u64::try_from(value & u128::from(u64::MAX)).unwrap_or_default();
+    (lower(value >> 64), lower(value))
+}
+
+/// Returns the customer to whom an account id belongs.
+pub(crate) fn customer_of(account: u128) -> u64 {
+    match halves(account) {
+        (0, customer) | (customer, _) => customer,
+    }
+}
+
+/// The result of [`RecordLog::append`].
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Appended {
+    /// The record and its linked transfers were posted at this time.
+    Done(Timestamp),
+    /// The position is taken. Read the log and decide again.
+    Conflict,
+    /// A linked transfer was rejected with this status, and nothing was posted.
+    Rejected(Status),
+}
+
+/// A cursor at the end of the records that have been read.
+#[derive(Clone, Debug)]
+pub(crate) struct RecordLog {
+    name: u128,
+    customer: u64,
+    next: u64,
+}
+
+impl RecordLog {
+    /// Returns a cursor at the start of a log. Records between two of the bank's own accounts are stored on the shard
+    /// of `customer`, so they can be linked to that customer's transfers.
+    pub(crate) fn new(name: u128, customer: u64) -> Self {
+        Self { name, customer, next: 0 }
+    }
+
+    /// A cluster routes a transfer between the bank's own accounts by the exclusive or of its id's halves.
+    fn id(&self, position: u64) -> TransferId {
+        let (hash, _) = halves(digest(&[b"record", &self.name.to_be_bytes(), &position.to_be_bytes()]));
+        TransferId::new(u128::from(hash) << 64 | u128::from(hash ^ self.customer))
+    }
+
+    /// Returns the records after the cursor, and advances it.
+    pub(crate) fn read(&mut self, ledger: &dyn Connection) -> Result<Vec<Transfer>, ConnectionError> {
+        let (mut records, mut window) = (Vec::new(), WINDOW_MIN);
+        loop {
+            let positions = self.next..self.next + window;
+            let found = ledger.transfers(positions.clone().map(|position| self.id(position)).collect())?;
+            for (position, record) in positions.clone().zip(found) {
+                if let Some(record) = record {
+                    records.push(record);
+                    self.next = position + 1;
+                }
+            }
+            if self.next < positions.end {
+                return Ok(records);
+            }
+            window = WINDOW_MAX.min(4 * window);
+        }
+    }
+
+    /// Appends a record at the cursor, atomically with `linked`.
+    pub(crate) fn append(
+        &mut self,
+        ledger: &dyn Connection,
+        record: &Transfer,
+        linked: &[Transfer],
+    ) -> Result<Appended, ConnectionError> {
+        let mut chain = [std::slice::from_ref(record), linked].concat();
+        for transfer in &mut chain[..linked.len()] {
+            transfer.flags = transfer.flags.with(TransferFlags::LINKED);
+        }
+        loop {
+            chain[0].id = self.id(self.next);
+            let outcomes = ledger.create_transfers(&chain)?;
+            let cause =
+                outcomes.iter().enumerate().find(|(_, outcome)| outcome.status != Status::LinkedEventFailed);
+            match cause.map(|(index, outcome)| (index, outcome.status, outcome.timestamp)) {
+                Some((0, Status::Created, timestamp)) => {
+                    self.next += 1;
+                    return Ok(Appended::Done(timestamp));
+                }
+                Some((0, Status::IdAlreadyFailed, _)) => self.next += 1,
+                Some((0, status, _)) if is_taken(status) => return Ok(Appended::Conflict),
+                Some((0, status, _)) => {
+                    return Err(ConnectionError::Config(format!(
+                        "the ledger rejected a record between the accounts {} and {}: {status}",
+                        record.debit_account_id, record.credit_account_id
+                    )));
+                }
+                Some((_, status, _)) => return Ok(Appended::Rejected(status)),
+                None => {
+                    return Err(ConnectionError::Unreachable("a chain failed without a cause".to_owned()));
+                }
+            }
+        }
+    }
+}
+
+/// Returns whether a status reports that a transfer with the same id exists.
+fn is_taken(status: Status) -> bool {
+    matches!(
+        status,
+        Status::Exists
+            | Status::ExistsWithDifferentFlags
+            | Status::ExistsWithDifferentPendingId
+            | Status::ExistsWithDifferentTimeout
+            | Status::ExistsWithDifferentDebitAccountId
+            | Status::ExistsWithDifferentCreditAccountId
+            | Status::ExistsWithDifferentAmount
+            | Status::ExistsWithDifferentUserData128
+            | Status::ExistsWithDifferentUserData64
+            | Status::ExistsWithDifferentUserData32
+            | Status::ExistsWithDifferentLedger
+            | Status::ExistsWithDifferentCode
+    )
+}

@@ -1,0 +1,332 @@
+//! Sanctions screening of payments and customers, and Verification of Payee. The matcher is in `fen-screening`.
+//!
+//! ```text
+//! lists.rs   the lists in force: files named by their hash, registered in the ledger
+//! alerts.rs  a name that is not clear, from a payment or from the customer file
+//! cases.rs   an alert and its maker-checker decision
+//! routes.rs  the HTTP API
+//! ```
+//!
+//! **Invariants.** Without valid lists, no payment is clear. A case is durable before a verdict names it. Only a
+//! decision that a second person has approved clears a name that matches.
+//!
+//! **Limits.** One process at a time may use a directory. Screening stops only this program's payments, not transfers
+//! within the ledger.
+
+mod alerts;
+pub mod arguments;
+mod cases;
+mod lists;
+mod routes;
+#[cfg(test)]
+mod tests;
+
+pub use crate::cards::{ApiError, ApiRequest};
+pub use routes::request;
+
+use crate::record_log::customer_of;
+use alerts::{AlertSubject, CustomerAlerts, alert_for, screen_customers};
+use cases::{Alert, Cases, ScreeningCase};
+use fen_book::AccountId;
+use fen_connection::Connection;
+use fen_customers::CustomerFile;
+use fen_screening::{Name, SCORE_MAX, score};
+use jiff::Timestamp;
+use lists::{ListChange, Lists, Registry};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+const DAY_SECONDS: i64 = 24 * 3_600;
+/// The time before a failed load or rescreening is tried again.
+const RETRY_SECONDS: i64 = 30;
+
+/// The `[screening]` table of the configuration.
+#[derive(Clone, Default, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ScreeningConfig {
+    /// The names of the lists without which no payment is clear.
+    #[serde(default)]
+    required_lists: Vec<String>,
+    /// The age after which a list is invalid unless it is registered again.
+    list_age_days_max: Option<u16>,
+}
+
+/// Maps an IBAN or another account number to an account id.
+pub type AccountResolver = Box<dyn Fn(&str) -> Option<AccountId> + Send + Sync>;
+
+/// The bank whose payments and customers are screened.
+pub struct ScreenedBank {
+    /// The ledger.
+    pub ledger: Arc<dyn Connection>,
+    /// The customers' names.
+    pub customers: Arc<dyn CustomerFile>,
+    /// Two open accounts of the bank. Lists are registered as transfers of zero between them.
+    pub registry: [AccountId; 2],
+    /// The bank's rule for account numbers.
+    pub account_of: AccountResolver,
+}
+
+/// The parties to a payment.
+#[derive(Clone, Copy, Debug)]
+pub struct PaymentParties<'a> {
+    /// The payment's id.
+    pub payment: &'a str,
+    /// The names of the debtor, the creditor and any ultimate parties.
+    pub names: &'a [&'a str],
+    /// The account of the bank's own customer, if it is known.
+    pub account: Option<AccountId>,
+    /// The other side's account number, or an empty string. A decision also applies to the customer's later payments
+    /// with the same number and name.
+    pub counterparty: &'a str,
+    /// Whether the scheme screens each payment. If not, the names are screened only if the customer's own screening is
+    /// not up to date.
+    pub screen_names: bool,
+}
+
+/// The result of screening a payment, from the least to the most severe.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Verdict {
+    /// The payment may proceed.
+    Clear,
+    /// The payment must wait for a decision.
+    Review {
+        /// The id of the case.
+        case: String,
+    },
+    /// The payment must not be made.
+    Block {
+        /// The id of the case.
+        case: String,
+    },
+    /// A list is missing, corrupt or too old. The payment must wait.
+    NoList,
+}
+
+impl Verdict {
+    fn name(&self) -> &'static str {
+        match self {
+            Self::Clear => "clear",
+            Self::Review { .. } => "review",
+            Self::Block { .. } => "block",
+            Self::NoList => "no_list",
+        }
+    }
+}
+
+/// The last complete screening of all customers by this process.
+struct Rescreening {
+    lists: BTreeMap<String, String>,
+    started_at: Timestamp,
+    customers: Vec<u64>,
+    alerts: usize,
+}
+
+struct ScreeningState {
+    /// The lists in force, or the reason why there are none.
+    lists: Result<Arc<Lists>, String>,
+    rescreening: Option<Rescreening>,
+    is_rescreening_requested: bool,
+    rescreening_error: Option<String>,
+    /// The time, in seconds, before which background work pauses after a failure.
+    retry_at: i64,
+}
+
+impl ScreeningState {
+    /// Returns the last rescreening if it used the lists in force and is younger than `days`.
+    fn rescreening_within(&self, days: i64, now: Timestamp) -> Option<&Rescreening> {
+        let hashes = self.lists.as_ref().ok()?.manifest.hashes();
+        let is_recent =
+            |last: &Rescreening| now.as_second() - last.started_at.as_second() < days * DAY_SECONDS;
+        self.rescreening.as_ref().filter(|last| last.lists == hashes && is_recent(last))
+    }
+}
+
+/// The screening service.
+pub struct Screening {
+    config: ScreeningConfig,
+    bank: ScreenedBank,
+    /// Locked while the lists change, and before `state`.
+    registry: Mutex<Registry>,
+    state: Mutex<ScreeningState>,
+    cases: Mutex<Cases>,
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+fn now() -> String {
+    format!("{:.0}", Timestamp::now())
+}
+
+fn storage_error(path: &Path, error: &dyn Display) -> ApiError {
+    ApiError::Unavailable(format!("{}: {error}", path.display()))
+}
+
+/// Returns whether an alert repeats a case on the customer's own name.
+fn repeats(alert: &Alert, own: &ScreeningCase) -> bool {
+    alert.entries == own.alert.entries
+        && score(&Name::new(&alert.name), &Name::new(&own.alert.name)) == SCORE_MAX
+}
+
+impl Screening {
+    /// Opens the service on a directory, and loads the lists in force. Invalid lists are not an error, but a
+    /// [`Verdict::NoList`].
+    pub fn open(config: &ScreeningConfig, directory: &Path, bank: ScreenedBank) -> Result<Self, ApiError> {
+        let registry = Registry::open(directory.join("lists"))?;
+        let cases = Mutex::new(Cases::open(directory.join("cases.jsonl"))?);
+        let lists = registry.load(&bank).map(Arc::new).map_err(|error| error.to_string());
+        let state = ScreeningState {
+            lists,
+            rescreening: None,
+            is_rescreening_requested: false,
+            rescreening_error: None,
+            retry_at: 0,
+        };
+        Ok(Self {
+            config: config.clone(),
+            bank,
+            registry: Mutex::new(registry),
+            state: Mutex::new(state),
+            cases,
+        })
+    }
+
+    /// Returns the lists in force, or the reason why payments cannot be screened.
+    fn valid_lists(&self, state: &ScreeningState, now: Timestamp) -> Result<Arc<Lists>, String> {
+        let lists = state.lists.clone()?;
+        let registered = &lists.manifest.lists;
+        if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
+            return Err(format!("the required list {name} is not registered"));
+        }
+        if let Some(days) = self.config.list_age_days_max {
+            let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
+            if let Some((name, _)) =
+                registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
+            {
+                return Err(format!("the list {name} was registered more than {days} days ago"));
+            }
+        }
+        Ok(lists)
+    }
+
+    /// Screens a payment, and opens a case for each name that is not clear. It can be called again to learn whether the
+    /// cases have been decided.
+    pub fn check(&self, parties: &PaymentParties<'_>) -> Result<Verdict, ApiError> {
+        self.check_at(parties, Timestamp::now())
+    }
+
+    fn check_at(&self, parties: &PaymentParties<'_>, now: Timestamp) -> Result<Verdict, ApiError> {
+        let customer = parties.account.map(|account| customer_of(account.get()));
+        let state = lock(&self.state);
+        let Ok(lists) = self.valid_lists(&state, now) else { return Ok(Verdict::NoList) };
+        // The second day leaves time for the daily rescreening to finish.
+        let is_screened = |customer| {
+            state
+                .rescreening_within(2, now)
+                .is_some_and(|last| last.customers.binary_search(&customer).is_ok())
+        };
+        let names =
+            if parties.screen_names || !customer.is_some_and(is_screened) { parties.names } else { &[] };
+        drop(state);
+        let subject = AlertSubject { customer, payment: Some((parties.payment, parties.counterparty)) };
+        let mut alerts: Vec<Alert> = names
+            .iter()
+            .filter_map(|name| alert_for(&lists, subject, name, &lists.screener.screen(name)))
+            .collect();
+        let mut cases = lock(&self.cases);
+        let mut verdict = Verdict::Clear;
+        for own in customer.into_iter().flat_map(|customer| cases.of_customer(customer)) {
+            verdict = verdict.max(own.verdict());
+            // The customer's case covers their name once. A second party with the same name is somebody else.
+            if let Some(index) = alerts.iter().position(|alert| repeats(alert, own)) {
+                alerts.remove(index);
+            }
+        }
+        let ids: Vec<String> = alerts.iter().map(|alert| alert.id.clone()).collect();
+        cases.open_cases(alerts)?;
+        ids.iter().try_fold(verdict, |verdict, id| Ok(verdict.max(cases.get(id)?.verdict())))
+    }
+
+    fn change_list(&self, name: &str, file: Option<&[u8]>, caller: &str) -> Result<(), ApiError> {
+        let registry = lock(&self.registry);
+        let may_restart = !self.config.required_lists.is_empty();
+        let changed = registry.change(&self.bank, &ListChange { name, file, caller, may_restart });
+        // After any other error, the ledger may have the change.
+        if !matches!(changed, Err(ApiError::Invalid(_) | ApiError::NotFound(_) | ApiError::Conflict(_))) {
+            self.reload(&registry);
+        }
+        changed
+    }
+
+    fn reload(&self, registry: &Registry) {
+        let lists = registry.load(&self.bank).map(Arc::new).map_err(|error| error.to_string());
+        let mut state = lock(&self.state);
+        state.retry_at = if lists.is_ok() { 0 } else { Timestamp::now().as_second() + RETRY_SECONDS };
+        state.lists = lists;
+    }
+
+    /// Does the background work: rescreens all customers after a start, after a change of the lists, and daily. Call it
+    /// about once a second from one thread. It blocks while it rescreens.
+    pub fn tick(&self) -> Result<(), ApiError> {
+        self.tick_at(Timestamp::now())
+    }
+
+    fn tick_at(&self, now: Timestamp) -> Result<(), ApiError> {
+        let mut state = lock(&self.state);
+        let is_due = state.rescreening_within(1, now).is_none() && now.as_second() >= state.retry_at;
+        if !std::mem::take(&mut state.is_rescreening_requested) && !is_due {
+            return Ok(());
+        }
+        let lists = state.lists.clone();
+        drop(state);
+        let Ok(lists) = lists else {
+            self.reload(&lock(&self.registry));
+            return Ok(());
+        };
+        let result = screen_customers(&lists, &*self.bank.customers).and_then(
+            |CustomerAlerts { customers, alerts }| {
+                let rescreening = Rescreening {
+                    lists: lists.manifest.hashes(),
+                    started_at: now,
+                    customers,
+                    alerts: alerts.len(),
+                };
+                lock(&self.cases).replace_standing(alerts).map(|()| rescreening)
+            },
+        );
+        let mut state = lock(&self.state);
+        state.rescreening_error = result.as_ref().err().map(ToString::to_string);
+        state.retry_at = if result.is_ok() { 0 } else { now.as_second() + RETRY_SECONDS };
+        state.rescreening = Some(result?);
+        Ok(())
+    }
+
+    /// Returns the lists in force, the last rescreening, and the number of cases that wait for a decision.
+    pub fn status(&self) -> Value {
+        let cases = lock(&self.cases);
+        let open_cases =
+            cases.all().filter(|case| matches!(cases.status_of(case), "open" | "proposed")).count();
+        drop(cases);
+        let (state, now) = (lock(&self.state), Timestamp::now());
+        let problem = self.valid_lists(&state, now).err();
+        let last = state.rescreening.as_ref();
+        json!({
+            "valid": problem.is_none(),
+            "problem": problem,
+            "lists": state.lists.as_ref().map_or_else(|_| json!({}), |lists| json!(lists.manifest.lists)),
+            "open_cases": open_cases,
+            "rescreening": {
+                "due": state.is_rescreening_requested || state.rescreening_within(1, now).is_none(),
+                "error": state.rescreening_error,
+                "started_at": last.map(|last| format!("{:.0}", last.started_at)),
+                "customers": last.map(|last| last.customers.len()),
+                "alerts": last.map(|last| last.alerts),
+            },
+        })
+    }
+}

@@ -1,0 +1,102 @@
+//! Turns the matcher's results into alerts, for one name or for the whole customer file.
+
+use super::cases::Alert;
+use super::lists::Lists;
+use super::{ApiError, now};
+use crate::record_log::digest;
+use fen_customers::{CustomerFile, DetailField};
+use fen_screening::{ScreeningOutcome, ScreeningResult};
+use serde_json::json;
+
+/// The largest number of threads that rescreen customers.
+const THREADS_MAX: usize = 4;
+
+/// The party to whom a decision on a name applies.
+#[derive(Clone, Copy)]
+pub(super) struct AlertSubject<'a> {
+    pub(super) customer: Option<u64>,
+    /// The payment and the other side's account number, unless the name is from the customer file.
+    pub(super) payment: Option<(&'a str, &'a str)>,
+}
+
+/// Returns the alert for a result, unless it is clear. Its id stays the same across versions of the lists for as long
+/// as the name matches the same entries, so a decision outlasts them.
+pub(super) fn alert_for(
+    lists: &Lists,
+    subject: AlertSubject<'_>,
+    name: &str,
+    result: &ScreeningResult,
+) -> Option<Alert> {
+    if result.outcome == ScreeningOutcome::Clear {
+        return None;
+    }
+    let hashes = lists.manifest.hashes();
+    let list_name =
+        |hash: &str| hashes.iter().find(|(_, known)| *known == hash).map_or("", |(name, _)| name.as_str());
+    let mut entries: Vec<[&str; 3]> =
+        result.hits.iter().map(|hit| [list_name(&hit.list), &hit.entry, &hit.name]).collect();
+    entries.sort_unstable();
+    let entries = format!("{:032x}", digest(&[json!(entries).to_string().as_bytes()]));
+    let scope = match subject.payment {
+        None => json!(["customer", subject.customer]),
+        Some((payment, counterparty)) if counterparty.is_empty() || subject.customer.is_none() => {
+            json!(["payment", payment])
+        }
+        Some((_, counterparty)) => json!(["counterparty", subject.customer, counterparty]),
+    };
+    let hits = result.hits.iter().map(
+        |hit| json!({"list": list_name(&hit.list), "entry": hit.entry, "name": hit.name, "score": hit.score}),
+    );
+    Some(Alert {
+        id: format!("{:032x}", digest(&[scope.to_string().as_bytes(), name.as_bytes(), entries.as_bytes()])),
+        name: name.to_owned(),
+        customer: subject.customer.map(|customer| customer.to_string()),
+        payment: subject.payment.map(|(payment, _)| payment.to_owned()),
+        is_equal: result.outcome == ScreeningOutcome::Block,
+        hits: hits.collect(),
+        entries,
+        lists: hashes,
+        release: env!("CARGO_PKG_VERSION").to_owned(),
+        opened_at: now(),
+    })
+}
+
+/// The result of screening the customer file.
+pub(super) struct CustomerAlerts {
+    /// The numbers of the customers who have a name, sorted.
+    pub(super) customers: Vec<u64>,
+    pub(super) alerts: Vec<(u64, Alert)>,
+}
+
+/// Screens the name and the other name of every customer.
+pub(super) fn screen_customers(lists: &Lists, file: &dyn CustomerFile) -> Result<CustomerAlerts, ApiError> {
+    let mut names = Vec::new();
+    file.for_each_customer(&mut |customer, details| {
+        let texts = [DetailField::Name, DetailField::OtherName].map(|field| details.get(field));
+        names.extend(
+            texts.into_iter().filter(|text| !text.is_empty()).map(|text| (customer, text.to_owned())),
+        );
+    })?;
+    names.sort_unstable();
+    names.dedup();
+    let screen = |names: &[(u64, String)]| -> Vec<(u64, Alert)> {
+        let results = lists.screener.screen_all(names.iter().map(|(_, name)| name.as_str()));
+        let alerts = names.iter().zip(results).filter_map(|((customer, name), result)| {
+            Some((
+                *customer,
+                alert_for(lists, AlertSubject { customer: Some(*customer), payment: None }, name, &result)?,
+            ))
+        });
+        alerts.collect()
+    };
+    let threads = std::thread::available_parallelism().map_or(1, |count| THREADS_MAX.min(count.get()));
+    let parts: Result<Vec<_>, _> = std::thread::scope(|scope| {
+        let chunks = names.chunks(names.len().div_ceil(threads).max(1));
+        let workers: Vec<_> = chunks.map(|chunk| scope.spawn(|| screen(chunk))).collect();
+        workers.into_iter().map(std::thread::ScopedJoinHandle::join).collect()
+    });
+    let parts = parts.map_err(|_| ApiError::Unavailable("a screening thread panicked".to_owned()))?;
+    let mut customers: Vec<u64> = names.iter().map(|(customer, _)| *customer).collect();
+    customers.dedup();
+    Ok(CustomerAlerts { customers, alerts: parts.into_iter().flatten().collect() })
+}

@@ -1,0 +1,257 @@
+//! Screening cases and their maker-checker decisions, in an append-only file with one JSON event a line.
+//!
+//! An event is durable before it takes effect. A crash can leave an incomplete last line, which is dropped. Any other
+//! unreadable line is an error, because it may hold a decision to block.
+
+use super::{ApiError, Verdict, now, storage_error};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::Read as _;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+
+const REASON_BYTES_MAX: usize = 2_000;
+
+/// The result of a review.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum CaseDecision {
+    /// The party is not the listed one.
+    Clear,
+    Block,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+struct CaseProposal {
+    decision: CaseDecision,
+    reason: String,
+    proposed_by: String,
+    proposed_at: String,
+}
+
+/// A name that is not clear, with everything needed to reproduce the result.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Alert {
+    /// The hash of the subject, the name and the entries that it matches.
+    pub(super) id: String,
+    pub(super) name: String,
+    /// The customer's number, as text because it can exceed the range of JSON numbers.
+    pub(super) customer: Option<String>,
+    /// The first payment with this name, or `None` if the name is from the customer file.
+    pub(super) payment: Option<String>,
+    /// Whether the name equals a listed one.
+    pub(super) is_equal: bool,
+    pub(super) hits: Value,
+    /// The hash of the matched entries alone, which does not depend on the version of their list.
+    pub(super) entries: String,
+    pub(super) lists: BTreeMap<String, String>,
+    pub(super) release: String,
+    pub(super) opened_at: String,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum CaseEvent {
+    Opened(Vec<Alert>),
+    Proposed {
+        case: String,
+        proposal: CaseProposal,
+    },
+    Approved {
+        case: String,
+        by: String,
+        at: String,
+    },
+    /// The cases of all customers, as of the latest rescreening.
+    Standing(BTreeMap<u64, Vec<String>>),
+}
+
+/// An alert and its review.
+pub(super) struct ScreeningCase {
+    pub(super) alert: Alert,
+    proposal: Option<CaseProposal>,
+    /// The approved proposals, each with its approver and time. The last is in force.
+    decisions: Vec<(CaseProposal, String, String)>,
+}
+
+impl ScreeningCase {
+    pub(super) fn verdict(&self) -> Verdict {
+        let case = self.alert.id.clone();
+        match self.decisions.last().map(|(proposal, ..)| proposal.decision) {
+            Some(CaseDecision::Clear) => Verdict::Clear,
+            None if !self.alert.is_equal => Verdict::Review { case },
+            Some(CaseDecision::Block) | None => Verdict::Block { case },
+        }
+    }
+}
+
+/// All cases.
+pub(super) struct Cases {
+    path: PathBuf,
+    file: File,
+    /// The length of the complete events in the file.
+    length: u64,
+    by_id: BTreeMap<String, ScreeningCase>,
+    standing: BTreeMap<u64, Vec<String>>,
+}
+
+impl Cases {
+    pub(super) fn open(path: PathBuf) -> Result<Self, ApiError> {
+        let mut content = Vec::new();
+        let mut open = || {
+            let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
+            file.read_to_end(&mut content)?;
+            path.parent().map(|directory| File::open(directory)?.sync_all()).transpose()?;
+            Ok(file)
+        };
+        let file = open().map_err(|error: std::io::Error| storage_error(&path, &error))?;
+        let mut cases = Self { path, file, length: 0, by_id: BTreeMap::new(), standing: BTreeMap::new() };
+        for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
+            let corrupt =
+                |error| storage_error(&cases.path, &format!("corrupt at byte {}: {error}", cases.length));
+            let event = serde_json::from_slice(line).map_err(corrupt)?;
+            cases.apply(event);
+            cases.length += line.len() as u64;
+        }
+        Ok(cases)
+    }
+
+    fn apply(&mut self, event: CaseEvent) {
+        match event {
+            CaseEvent::Opened(alerts) => {
+                for alert in alerts {
+                    self.by_id.entry(alert.id.clone()).or_insert(ScreeningCase {
+                        alert,
+                        proposal: None,
+                        decisions: Vec::new(),
+                    });
+                }
+            }
+            CaseEvent::Proposed { case, proposal } => {
+                self.by_id.entry(case).and_modify(|case| case.proposal = Some(proposal));
+            }
+            CaseEvent::Approved { case, by, at } => {
+                self.by_id.entry(case).and_modify(|case| {
+                    case.decisions.extend(case.proposal.take().map(|proposal| (proposal, by, at)));
+                });
+            }
+            CaseEvent::Standing(standing) => self.standing = standing,
+        }
+    }
+
+    fn record(&mut self, event: CaseEvent) -> Result<(), ApiError> {
+        let line = json!(event).to_string() + "\n";
+        // Truncating first removes what a crash or a failed write left behind.
+        (self.file.set_len(self.length))
+            .and_then(|()| self.file.write_all_at(line.as_bytes(), self.length))
+            .and_then(|()| self.file.sync_data())
+            .map_err(|error| storage_error(&self.path, &error))?;
+        self.length += line.len() as u64;
+        self.apply(event);
+        Ok(())
+    }
+
+    pub(super) fn get(&self, id: &str) -> Result<&ScreeningCase, ApiError> {
+        self.by_id.get(id).ok_or_else(|| ApiError::NotFound("there is no such case".to_owned()))
+    }
+
+    /// Returns all cases in the order of their ids.
+    pub(super) fn all(&self) -> impl Iterator<Item = &ScreeningCase> {
+        self.by_id.values()
+    }
+
+    /// Returns the cases that the latest rescreening found for a customer.
+    pub(super) fn of_customer(&self, customer: u64) -> impl Iterator<Item = &ScreeningCase> {
+        self.standing.get(&customer).into_iter().flatten().filter_map(|id| self.by_id.get(id))
+    }
+
+    /// Opens a case for each alert that has none.
+    pub(super) fn open_cases(&mut self, mut alerts: Vec<Alert>) -> Result<(), ApiError> {
+        alerts.retain(|alert| !self.by_id.contains_key(&alert.id));
+        if alerts.is_empty() { Ok(()) } else { self.record(CaseEvent::Opened(alerts)) }
+    }
+
+    /// Records the result of screening all customers.
+    pub(super) fn replace_standing(&mut self, alerts: Vec<(u64, Alert)>) -> Result<(), ApiError> {
+        let mut standing = BTreeMap::<u64, Vec<String>>::new();
+        for (customer, alert) in &alerts {
+            standing.entry(*customer).or_default().push(alert.id.clone());
+        }
+        self.open_cases(alerts.into_iter().map(|(_, alert)| alert).collect())?;
+        if standing == self.standing { Ok(()) } else { self.record(CaseEvent::Standing(standing)) }
+    }
+
+    /// Proposes a decision. It replaces an earlier proposal, and an earlier decision once it is approved.
+    pub(super) fn propose(
+        &mut self,
+        id: &str,
+        decision: CaseDecision,
+        reason: &str,
+        by: &str,
+    ) -> Result<(), ApiError> {
+        self.get(id)?;
+        if reason.trim().is_empty() || reason.len() > REASON_BYTES_MAX {
+            return Err(ApiError::Invalid(format!("reason must be 1 to {REASON_BYTES_MAX} bytes")));
+        }
+        let proposal = CaseProposal {
+            decision,
+            reason: reason.to_owned(),
+            proposed_by: by.to_owned(),
+            proposed_at: now(),
+        };
+        self.record(CaseEvent::Proposed { case: id.to_owned(), proposal })
+    }
+
+    /// Approves the proposal. The approver states the decision, because the proposal may have changed since they read it.
+    pub(super) fn approve(&mut self, id: &str, decision: CaseDecision, by: &str) -> Result<(), ApiError> {
+        let case = self.get(id)?;
+        let is_retry = |(last, approver, _): &(CaseProposal, String, String)| {
+            last.decision == decision && approver == by
+        };
+        match &case.proposal {
+            None if case.decisions.last().is_some_and(is_retry) => Ok(()),
+            None => Err(ApiError::Conflict("the case has no proposal".to_owned())),
+            Some(proposal) if proposal.proposed_by == by => {
+                Err(ApiError::Forbidden("a second person must approve the proposal".to_owned()))
+            }
+            Some(proposal) if proposal.decision != decision => {
+                Err(ApiError::Conflict("the proposed decision is a different one".to_owned()))
+            }
+            Some(_) => self.record(CaseEvent::Approved { case: id.to_owned(), by: by.to_owned(), at: now() }),
+        }
+    }
+
+    /// Returns `open`, `proposed`, `closed`, or `superseded` for a customer who no longer matches these entries.
+    pub(super) fn status_of(&self, case: &ScreeningCase) -> &'static str {
+        let Alert { id, customer, payment, .. } = &case.alert;
+        let customer = customer.as_ref().and_then(|customer| customer.parse().ok());
+        let is_standing = |customer| self.of_customer(customer).any(|current| current.alert.id == *id);
+        if payment.is_none() && !customer.is_some_and(is_standing) {
+            "superseded"
+        } else if case.proposal.is_some() {
+            "proposed"
+        } else if case.decisions.is_empty() {
+            "open"
+        } else {
+            "closed"
+        }
+    }
+
+    pub(super) fn describe(&self, case: &ScreeningCase) -> Value {
+        let describe_decision = |(proposal, by, at): &(CaseProposal, String, String)| {
+            let mut decision = json!(proposal);
+            (decision["approved_by"], decision["approved_at"]) = (json!(by), json!(at));
+            decision
+        };
+        let Alert { id, name, customer, payment, hits, lists, release, opened_at, .. } = &case.alert;
+        json!({
+            "id": id, "status": self.status_of(case), "outcome": case.verdict().name(),
+            "name": name, "customer": customer, "payment": payment,
+            "hits": hits, "lists": lists, "release": release, "opened_at": opened_at,
+            "proposal": case.proposal,
+            "decisions": case.decisions.iter().map(describe_decision).collect::<Value>(),
+        })
+    }
+}

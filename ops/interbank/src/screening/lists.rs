@@ -1,0 +1,177 @@
+//! The lists in force.
+//!
+//! Each list is a file named by its SHA-256 hash. A *manifest* names the lists in force and is itself a file named by
+//! its hash. The ledger holds the sequence of manifests as a [record log](crate::record_log), so it determines which
+//! lists applied at any time, and a directory that lost or changed a file is detected. Files are written before the
+//! record that refers to them, and are never deleted.
+
+use super::{ApiError, ScreenedBank, now, storage_error};
+use crate::record_log::{Appended, RecordLog, digest};
+use fen_book::{Code, Transfer};
+use fen_screening::{SanctionsList, Screener};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+const MANIFEST_RECORD_CODE: u16 = 9_720;
+
+/// A registered list.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Registration {
+    pub(super) hash: String,
+    entries: usize,
+    pub(super) registered_at: String,
+}
+
+/// The lists in force after one change, by name.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub(super) struct ListManifest {
+    changed_by: String,
+    changed_at: String,
+    pub(super) lists: BTreeMap<String, Registration>,
+}
+
+impl ListManifest {
+    /// Returns the hash of each list. These determine all results.
+    pub(super) fn hashes(&self) -> BTreeMap<String, String> {
+        self.lists.iter().map(|(name, list)| (name.clone(), list.hash.clone())).collect()
+    }
+}
+
+/// A manifest and the index of its lists.
+pub(super) struct Lists {
+    pub(super) manifest: ListManifest,
+    pub(super) screener: Screener,
+}
+
+/// The files of the lists, and their registration in the ledger.
+pub(super) struct Registry {
+    directory: PathBuf,
+}
+
+fn write_atomically(directory: &Path, name: &str, content: &[u8]) -> std::io::Result<()> {
+    let temporary = directory.join("incomplete");
+    let mut file = File::create(&temporary)?;
+    file.write_all(content)?;
+    file.sync_all()?;
+    fs::rename(temporary, directory.join(name))?;
+    File::open(directory)?.sync_all()
+}
+
+fn manifest_name(hash: u128) -> String {
+    format!("{hash:032x}.json")
+}
+
+fn log_of(bank: &ScreenedBank) -> RecordLog {
+    RecordLog::new(digest(&[b"screening", &bank.registry[0].get().to_be_bytes()]), 0)
+}
+
+impl Registry {
+    pub(super) fn open(directory: PathBuf) -> Result<Self, ApiError> {
+        fs::create_dir_all(&directory).map_err(|error| storage_error(&directory, &error))?;
+        Ok(Self { directory })
+    }
+
+    fn read(&self, name: &str) -> Result<Vec<u8>, ApiError> {
+        let path = self.directory.join(name);
+        fs::read(&path).map_err(|error| storage_error(&path, &error))
+    }
+
+    fn corrupt(&self, name: &str) -> ApiError {
+        storage_error(&self.directory.join(name), &"the content does not match the hash")
+    }
+
+    fn manifest(&self, record: &Transfer) -> Result<ListManifest, ApiError> {
+        let name = manifest_name(record.user_data_128);
+        let file = self.read(&name)?;
+        let is_intact = digest(&[&file]) == record.user_data_128;
+        serde_json::from_slice(&file).ok().filter(|_| is_intact).ok_or_else(|| self.corrupt(&name))
+    }
+
+    /// Reads and indexes the lists in force.
+    pub(super) fn load(&self, bank: &ScreenedBank) -> Result<Lists, ApiError> {
+        let records = log_of(bank).read(&*bank.ledger)?;
+        let manifest = records.last().map(|record| self.manifest(record)).transpose()?.unwrap_or_default();
+        let read = |Registration { hash, .. }: &Registration| {
+            let list = SanctionsList::parse(&self.read(hash)?).ok();
+            list.filter(|list| list.hash == *hash).ok_or_else(|| self.corrupt(hash))
+        };
+        let lists = manifest.lists.values().map(read).collect::<Result<_, _>>()?;
+        let screener =
+            Screener::new(lists).map_err(|_| ApiError::Unavailable("no list is registered".to_owned()))?;
+        Ok(Lists { manifest, screener })
+    }
+
+    /// Returns every manifest, oldest first, with the ledger's record of it.
+    pub(super) fn history(&self, bank: &ScreenedBank) -> Result<Value, ApiError> {
+        let describe = |record: &Transfer| {
+            let mut entry =
+                self.manifest(record).map_or_else(|error| json!({"error": error.to_string()}), |m| json!(m));
+            entry["transfer"] = record.id.to_string().into();
+            entry
+        };
+        Ok(log_of(bank).read(&*bank.ledger)?.iter().map(describe).collect())
+    }
+
+    /// Adds or replaces the list `name`, or removes it if there is no file. If the last manifest is lost, the new one
+    /// starts empty, but only where `may_restart` allows it.
+    pub(super) fn change(&self, bank: &ScreenedBank, change: &ListChange<'_>) -> Result<(), ApiError> {
+        let mut log = log_of(bank);
+        let mut manifest = match log.read(&*bank.ledger)?.last().map(|record| self.manifest(record)) {
+            Some(Ok(manifest)) => manifest,
+            Some(Err(error)) if !change.may_restart => {
+                return Err(ApiError::Conflict(format!(
+                    "{error}; restore the directory, or name the lists in `required_lists` and register them again"
+                )));
+            }
+            Some(Err(_)) | None => ListManifest::default(),
+        };
+        let write = |name: &str, content: &[u8]| {
+            write_atomically(&self.directory, name, content)
+                .map_err(|error| storage_error(&self.directory, &error))
+        };
+        change.caller.clone_into(&mut manifest.changed_by);
+        manifest.changed_at = now();
+        if let Some(file) = change.file {
+            let list = SanctionsList::parse(file).map_err(|error| ApiError::Invalid(error.to_string()))?;
+            write(&list.hash, file)?;
+            let registration =
+                Registration { entries: list.entries.len(), hash: list.hash, registered_at: now() };
+            manifest.lists.insert(change.name.to_owned(), registration);
+        } else if manifest.lists.remove(change.name).is_none() {
+            return Err(ApiError::NotFound(format!("there is no list {}", change.name)));
+        }
+        let file = json!(manifest).to_string().into_bytes();
+        let hash = digest(&[&file]);
+        write(&manifest_name(hash), &file)?;
+        let [debit_account_id, credit_account_id] = bank.registry;
+        let account = bank.ledger.account(debit_account_id)?;
+        let missing = || ApiError::Unavailable(format!("account {debit_account_id} does not exist"));
+        let record = Transfer {
+            debit_account_id,
+            credit_account_id,
+            user_data_128: hash,
+            ledger: account.ok_or_else(missing)?.ledger,
+            code: Code::new(MANIFEST_RECORD_CODE),
+            ..Transfer::default()
+        };
+        // After a lost response, the client's own retry conflicts with the record that it wrote.
+        let is_registered = matches!(log.append(&*bank.ledger, &record, &[])?, Appended::Done(_))
+            || log.read(&*bank.ledger)?.first().is_some_and(|found| found.user_data_128 == hash);
+        is_registered
+            .then_some(())
+            .ok_or_else(|| ApiError::Unavailable("the lists changed concurrently; retry".to_owned()))
+    }
+}
+
+/// A change to the lists in force.
+pub(super) struct ListChange<'a> {
+    pub(super) name: &'a str,
+    pub(super) file: Option<&'a [u8]>,
+    pub(super) caller: &'a str,
+    /// Whether the configuration prevents payments while only some of the lists are registered.
+    pub(super) may_restart: bool,
+}
