@@ -9,20 +9,22 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::id;
 use crate::loan::{LoanResponse, format_price};
+use crate::microfinance::takings::describe_all;
 use crate::order::{agree, amount};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::{CustomerRecord, CustomerState};
-use fen_book::{Amount, LedgerCode};
+use fen_book::{AccountId, Amount, LedgerCode};
 use fen_connection::{Connection, report_query};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
+use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::reply::JsonResponse as _;
 use fen_json::responses::Minor;
 use fen_ledger::Account;
 use fen_terms::Currency;
-use fen_workflows::{customer, input};
+use fen_workflows::{customer, input, takings};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -257,8 +259,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let of_account = customer::loans(connection.as_ref(), account)?;
         loans.extend(of_account.into_iter().map(|loan| (account.ledger.get(), loan)));
     }
-    let report =
-        CustomerReport { customer, details: details.unwrap_or_default(), accounts, rules, deposits, loans };
+    let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
+    let (takings_loans, details) =
+        (takings::of_accounts(connection.as_ref(), &ids)?, details.unwrap_or_default());
+    let report = CustomerReport { customer, details, accounts, rules, deposits, loans, takings_loans };
     print_stdout(&if json { report.to_json()? } else { report.to_text() })?;
     Ok(Exit::Done)
 }
@@ -279,6 +283,7 @@ struct CustomerReport {
     deposits: Vec<DepositResponse>,
     /// The loans, each with its ledger code.
     loans: Vec<(u32, LoanResponse)>,
+    takings_loans: Vec<TakingsLoanResponse>,
 }
 
 impl CustomerReport {
@@ -298,6 +303,9 @@ impl CustomerReport {
             "deposits": self.deposits});
         if let Some(record) = record_of(&self.rules) {
             output["record"] = json!(record);
+        }
+        if !self.takings_loans.is_empty() {
+            output["takings_loans"] = json!(self.takings_loans);
         }
         if !self.details.is_empty() {
             output["details"] = json!(self.details);
@@ -407,8 +415,14 @@ impl CustomerReport {
             + &self.record()
             + &print::table(&columns, rows)
             + &self.deposits();
+        if !self.takings_loans.is_empty() {
+            out.push('\n');
+            out += &describe_all(&self.takings_loans);
+        } else if loans.is_empty() {
+            out += &translate_paragraph!("cli-customer-no-loans");
+        }
         if loans.is_empty() {
-            return out + &translate_paragraph!("cli-customer-no-loans");
+            return out;
         }
         let columns = [
             Column::Text(text!("cli-common-loan")),

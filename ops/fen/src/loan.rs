@@ -11,12 +11,14 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::id;
+use crate::microfinance::takings::{describe, describe_all};
 use crate::order::to_json_line;
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, report_query};
 use fen_workflows::loan::{InstalmentView, Minor};
+use fen_workflows::takings;
 
 /// Show a loan: status, risk class, amount owed and instalments.
 #[derive(Args, Debug)]
@@ -89,7 +91,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let loan = arguments.loan.unwrap_or_default();
     let connection = arguments.books.open()?;
-    let Some(loan) = connection.loan(loan)? else { return Err(not_found(loan)) };
+    let Some(loan) = connection.loan(loan)? else {
+        let found = takings::find(connection.as_ref(), loan)?.ok_or_else(|| not_found(loan))?;
+        print_stdout(&if json { to_json_line(&found)? } else { describe(&found) })?;
+        return Ok(Exit::Done);
+    };
     if json {
         print_stdout(&to_json_line(&loan)?)?;
     } else {
@@ -107,8 +113,10 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         print_stdout(&to_json_line(&loans)?)?;
         return Ok(Exit::Done);
     }
+    let from_takings = describe_all(&takings::of_accounts(connection, &[AccountId::new(account)])?);
     if loans.is_empty() {
-        print_stdout(&translate_line!("cli-loan-account-has-no-loans", account = print::id(account)))?;
+        let none = translate_line!("cli-loan-account-has-no-loans", account = print::id(account));
+        print_stdout(if from_takings.is_empty() { &none } else { &from_takings })?;
         return Ok(Exit::Done);
     }
     let rows = loans.into_iter().flatten().map(|loan| {
@@ -134,8 +142,18 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         Column::Text(text!("cli-common-next-due")),
         Column::Number(text!("cli-common-amount")),
     ];
-    print_stdout(&print::table(&columns, rows))?;
+    let separator = if from_takings.is_empty() { "" } else { "\n" };
+    print_stdout(&(print::table(&columns, rows) + separator + &from_takings))?;
     Ok(Exit::Done)
+}
+
+/// Explains why a command for loans with instalments has not found its loan.
+fn missing(connection: &dyn Connection, loan: u128) -> Failure {
+    if !matches!(takings::find(connection, loan), Ok(Some(_))) {
+        return not_found(loan);
+    }
+    Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::id(loan)))
+        .help(text!("cli-microfinance-use-fen-takings"))
 }
 
 fn not_found(loan: u128) -> Failure {

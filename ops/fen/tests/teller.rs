@@ -371,3 +371,25 @@ fn day_end_starts_a_ledger_and_repeated_open_shows_current_limit() {
         "{again}"
     );
 }
+
+#[test]
+fn takings_loan_appears_wherever_loans_do() {
+    let fixture = Fixture::new();
+    fixture.run_ok("day-end run --through 2026-03-01");
+    fixture.run_ok("customer 1002 --name Li");
+    let product = fixture.directory.path().join("takings.toml");
+    std::fs::write(&product, "id = '120'\nledger = 156\n").unwrap();
+    fixture.run_ok(&format!("product {}", text(&product)));
+    fixture.run_ok(
+        "takings disburse 1002 1000.00 --product 120 --fee 140.00 --share 13 --final 2027-03-01 --id 400",
+    );
+    fixture.run_ok("pay 1002 1 1000.00");
+    for command in ["loan 400", "loan list 1002", "customer 1002"] {
+        assert!(fixture.run_ok(command).contains("owed 1,140.00"), "{command}");
+    }
+    assert_eq!(fixture.run_json("customer 1002")["takings_loans"][0]["owed"], "114000");
+    for (command, reason) in [("loan repay 400 5.00", "fen takings repay"), ("customer erase 1002", "400")] {
+        let (exit, printed) = fixture.try_run(command);
+        assert!(exit == 1 && printed.contains(reason), "{command}: {exit} {printed}");
+    }
+}

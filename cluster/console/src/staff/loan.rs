@@ -80,8 +80,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         Ok(Some((view, events, moved)))
     });
     let Some((view, events, moved)) = found.await? else {
-        let found =
-            session.query(move |connection| microfinance::find_takings_loan(connection, number)).await?;
+        let found = session.query(move |connection| fen_workflows::takings::find(connection, number)).await?;
         let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
         return Ok(microfinance::takings_page(&session, &loan).into_response());
     };

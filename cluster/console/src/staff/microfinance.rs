@@ -6,7 +6,7 @@ mod security;
 mod takings;
 
 pub(super) use actions::cover_policy_form;
-pub(super) use takings::{customer_section, find_takings_loan, takings_page};
+pub(super) use takings::{customer_section, takings_page};
 
 use crate::route::{get, post};
 use crate::session::Site;

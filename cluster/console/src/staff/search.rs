@@ -60,7 +60,7 @@ fn find(
     }
     found.loan = connection.loan(number)?.map(|_| number);
     if found.loan.is_none() {
-        found.loan = super::microfinance::find_takings_loan(connection, number)?.map(|_| number);
+        found.loan = fen_workflows::takings::find(connection, number)?.map(|_| number);
     }
     found.transfer = connection.transfer(TransferId::new(number))?;
     let search = TransferSearch {

@@ -5,13 +5,13 @@ use crate::loan::{LoanWithAccount, instalment_table};
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
 use fen_book::AccountId;
-use fen_connection::{ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
 use fen_workflows::formatting::{id, money_in};
 use fen_workflows::language::format_day;
+use fen_workflows::takings;
 
 /// The arrears of a loan of either kind.
 struct OverdueLoan {
@@ -34,17 +34,9 @@ impl DocumentSource<'_> {
     pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         match self.loan(number) {
             Err(missing @ DocumentError::NotFound(_)) => {
-                self.takings_reminder(&self.takings_loan(number)?.ok_or(missing)?)
+                self.takings_reminder(&takings::find(self.connection, number)?.ok_or(missing)?)
             }
             entry => self.instalment_reminder(&entry?),
-        }
-    }
-
-    fn takings_loan(&self, number: u128) -> Result<Option<TakingsLoanResponse>, DocumentError> {
-        match self.connection.run_report(report_query::TakingsLoans(vec![number])) {
-            // Nodes of an earlier release have no takings loans, and reject the query.
-            Err(ConnectionError::Rejected(_)) => Ok(None),
-            found => Ok(found?.pop().flatten()),
         }
     }
 

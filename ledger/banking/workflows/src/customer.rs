@@ -78,6 +78,10 @@ pub fn unsettled(
         if let Some(loan) = open {
             return Ok(Some(Unsettled::Loan(loan.id)));
         }
+        let takings = crate::takings::of_accounts(connection, &[account.id])?;
+        if let Some(loan) = takings.iter().find(|loan| loan.state == "active") {
+            return Ok(Some(Unsettled::Loan(loan.id.0.to_string())));
+        }
     }
     Ok(None)
 }

@@ -11,6 +11,7 @@
 //! | [`collections`] | work lists, promises to pay, reminders and portfolio reports |
 //! | [`voucher`] | posting, reversing and listing manual journal vouchers |
 //! | [`loan`] | parsing a loan from the output of `lookup_loans` |
+//! | [`takings`] | looking up loans that are repaid from takings |
 //! | [`agreement`] | an account's interest terms and spending restrictions |
 //! | [`interest`] | how a deposit's interest was calculated |
 //! | [`language`] | localised dates, spelled-out amounts and ledger terms |
@@ -38,4 +39,5 @@ pub mod loan;
 pub mod order;
 pub mod payment;
 pub mod repayment;
+pub mod takings;
 pub mod voucher;

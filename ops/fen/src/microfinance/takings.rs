@@ -174,13 +174,18 @@ fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     } else if loans.is_empty() {
         translate_line!("cli-microfinance-no-loans", account = print::id(target.account))
     } else {
-        loans.iter().flatten().map(describe).collect::<Vec<_>>().join("\n")
+        describe_all(&loans.into_iter().flatten().collect::<Vec<_>>())
     };
     print_stdout(&text)?;
     Ok(Exit::Done)
 }
 
-fn describe(loan: &TakingsLoanResponse) -> String {
+/// Describes loans, each in a paragraph.
+pub(crate) fn describe_all(loans: &[TakingsLoanResponse]) -> String {
+    loans.iter().map(describe).collect::<Vec<_>>().join("\n")
+}
+
+pub(crate) fn describe(loan: &TakingsLoanResponse) -> String {
     let ledger = loan.ledger;
     let mut text = translate_line!(
         "cli-microfinance-takings-loan",

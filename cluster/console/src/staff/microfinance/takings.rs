@@ -8,29 +8,12 @@ use crate::layout::{self, TableColumn, items};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::{Account, AccountId};
-use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::responses::Minor;
 use fen_terms::shown::{currency, decimal, money};
 use fen_workflows::formatting::{id, ratio};
+use fen_workflows::takings;
 use maud::{Markup, html};
-
-/// Treats a query that nodes of an earlier release reject as one without results.
-fn or_none(
-    found: Result<Vec<Option<TakingsLoanResponse>>, ConnectionError>,
-) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {
-    match found {
-        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
-        found => Ok(found?.into_iter().flatten().collect()),
-    }
-}
-
-pub(in crate::staff) fn find_takings_loan(
-    books: &dyn Connection,
-    loan: u128,
-) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
-    Ok(or_none(books.run_report(report_query::TakingsLoans(vec![loan])))?.pop())
-}
 
 fn status(loan: &TakingsLoanResponse) -> Markup {
     if loan.state == "active" { show::arrears(loan.days_past_due) } else { show::status(&loan.state) }
@@ -129,14 +112,7 @@ fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
 pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Account]) -> Markup {
     let strings = &session.messages().servicing;
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
-    let found = session.query(move |books| {
-        let mut loans = Vec::new();
-        for account in ids {
-            loans.extend(or_none(books.run_report(report_query::AccountTakingsLoans(account)))?);
-        }
-        Ok(loans)
-    });
-    let found = found.await;
+    let found = session.query(move |books| takings::of_accounts(books, &ids)).await;
     let may_lend = session.may(MicrofinanceForm::Disburse.operation().permission());
     let products = if may_lend { product_choices(session).await } else { Vec::new() };
     html! {

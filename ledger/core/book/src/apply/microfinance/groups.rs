@@ -13,10 +13,11 @@ use crate::quantity::{AccountId, LedgerCode};
 use std::collections::BTreeSet;
 
 impl Book {
-    /// Iterates over the loans in this book that a group secures.
+    /// Iterates over the unpaid loans in this book that a group secures. Repaid ones may be retired.
     fn group_loans(&self, leader: AccountId) -> impl Iterator<Item = Exposure> + '_ {
         let loans = self.microfinance.groups.get(&leader).into_iter().flat_map(|group| &group.loans);
-        loans.filter_map(move |id| self.exposure(*id).filter(|loan| self.is_local(loan.account_id)))
+        let owed = loans.filter(move |id| self.microfinance.secured.get(*id).is_some_and(|one| one.is_owed));
+        owed.filter_map(move |id| self.exposure(*id).filter(|loan| self.is_local(loan.account_id)))
     }
 
     /// Checks that an account in this book can be in a leader's group.

@@ -71,7 +71,8 @@ impl Book {
             let received = (report.paid - state.applied).or_zero().min(requested);
             state.called -= requested;
             // The borrower may have paid since the call. The next request then refunds the surplus.
-            let loan = self.exposure(link.loan_id).filter(|loan| loan.link(link.party, link.role) == link);
+            let loan = received.is_positive().then(|| self.exposure(link.loan_id)).flatten();
+            let loan = loan.filter(|loan| loan.link(link.party, link.role) == link);
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {
                 // If the loan rejects the payment, it is refunded in the same way.

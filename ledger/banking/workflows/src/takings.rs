@@ -1,0 +1,38 @@
+//! Looks up loans that are repaid from takings, wherever staff work with loans of any kind.
+
+use fen_book::AccountId;
+use fen_connection::{Connection, ConnectionError, report_query};
+use fen_json::microfinance::TakingsLoanResponse;
+
+/// Nodes of an earlier release have no takings loans, and reject the query.
+fn or_none(
+    found: Result<Vec<Option<TakingsLoanResponse>>, ConnectionError>,
+) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {
+    match found {
+        Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
+        found => Ok(found?.into_iter().flatten().collect()),
+    }
+}
+
+/// Returns a takings loan, or `None` if there is none with this id.
+///
+/// # Errors
+/// Returns an error if the ledger is unavailable.
+pub fn find(connection: &dyn Connection, loan: u128) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
+    Ok(or_none(connection.run_report(report_query::TakingsLoans(vec![loan])))?.pop())
+}
+
+/// Returns the takings loans of accounts, each account's oldest first.
+///
+/// # Errors
+/// Returns an error if the ledger is unavailable.
+pub fn of_accounts(
+    connection: &dyn Connection,
+    accounts: &[AccountId],
+) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {
+    let mut loans = Vec::new();
+    for account in accounts {
+        loans.extend(or_none(connection.run_report(report_query::AccountTakingsLoans(*account)))?);
+    }
+    Ok(loans)
+}
