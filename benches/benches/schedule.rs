@@ -44,7 +44,7 @@ fn loan(k: u32) -> (Money, Day) {
 }
 
 /// Returns a closure that calculates the next loan on each iteration.
-fn cycle_loans(mut calculate: impl FnMut(u32)) -> impl FnMut() {
+fn over_successive_loans(mut calculate: impl FnMut(u32)) -> impl FnMut() {
     let mut k = 0;
     move || {
         k = (k + 1) % 100_000;
@@ -71,16 +71,18 @@ fn schedules(criterion: &mut Criterion) {
         let plain = Plain::of(&terms).expect("these terms qualify for the plain fast path");
         let mut rows = [Instalment::EMPTY; 96];
         group.bench_function(BenchmarkId::new("plain", name), |bencher| {
-            bencher.iter(cycle_loans(|k| {
+            bencher.iter(over_successive_loans(|k| {
                 let (principal, day) = loan(k);
                 black_box(plain.rows(principal, day, &mut rows)).expect("a schedule");
             }));
         });
         group.bench_function(BenchmarkId::new("either", name), |bencher| {
-            bencher.iter(cycle_loans(|k| drop(black_box(schedule(&terms_of_loan(k)).expect("a schedule")))));
+            bencher.iter(over_successive_loans(|k| {
+                drop(black_box(schedule(&terms_of_loan(k)).expect("a schedule")))
+            }));
         });
         group.bench_function(BenchmarkId::new("exact", name), |bencher| {
-            bencher.iter(cycle_loans(|k| {
+            bencher.iter(over_successive_loans(|k| {
                 drop(black_box(exact_schedule(&terms_of_loan(k)).expect("a schedule")));
             }));
         });

@@ -17,7 +17,7 @@
 //! # or, on loopback only:
 //! # plaintext = true
 //!
-//! [security.tokens]                    # optional: bearer tokens of the bank's OpenID Connect issuer say who asks, too
+//! [security.tokens]                    # optional: also accept bearer tokens of the bank's OpenID Connect issuer
 //! issuer = "https://login.bank.example"
 //! audience = "fen"
 //! keys = "https://login.bank.example/keys"  # or a file

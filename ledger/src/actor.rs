@@ -18,8 +18,8 @@
 //! };
 //! clerk.create_transfers(&[pay(7)])?;
 //! ledger.create_transfers(&[pay(8)])?;
-//! let asked = ledger.asked_by(&[TransferId::new(7), TransferId::new(8)])?;
-//! assert_eq!(asked, [Some("person/clerk-1".to_owned()), Some("local".to_owned())]);
+//! let callers = ledger.asked_by(&[TransferId::new(7), TransferId::new(8)])?;
+//! assert_eq!(callers, [Some("person/clerk-1".to_owned()), Some("local".to_owned())]);
 //! // Nothing was paid between these two: each has its own opener.
 //! clerk.create_accounts(&[account(3)])?;
 //! ledger.create_accounts(&[account(4)])?;

@@ -1,20 +1,20 @@
 //! All types for deposits, spending rules, holds, receivables and customer records, re-exported in one
 //! module.
 //!
-//! [`Ledger::agreements`] takes an [`AgreementCommand`]: a deposit product, or orders to accounts. What is agreed is shown by
+//! [`Ledger::agreements`] takes an [`AgreementCommand`]: a deposit product, or operations on accounts. Query them with
 //! [`Ledger::lookup_deposits`], [`Ledger::lookup_rules`], [`Ledger::lookup_receivables`] and [`Ledger::receivables_of`].
 //!
 //! ```
-//! use fen_ledger::agreements::{AgreementAct, AgreementCommand, AgreementOrder};
-//! use fen_ledger::{Account, AccountId, AllCreated, Amount, BusinessDate, Code, Ledger, LedgerCode, Stamp};
+//! use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOrder};
+//! use fen_ledger::{Account, AccountId, AllCreated, Amount, BusinessDate, Code, Ledger, LedgerCode, Timestamp};
 //!
-//! let ledger = Ledger::in_memory(Stamp::new(1));
+//! let ledger = Ledger::in_memory(Timestamp::new(1));
 //! let anna = AccountId::new(2);
 //! ledger.create_accounts(&[Account { id: anna, ledger: LedgerCode::new(156), code: Code::new(1), ..Account::default() }])?
 //!     .all_created()?;
 //!
 //! // A court has 500.00 of Anna's money stay where it is.
-//! let act = AgreementAct::Hold { reference: 7, amount: Amount::new(500_00), released_by: Vec::new() };
+//! let act = AgreementAction::Hold { reference: 7, amount: Amount::new(500_00), released_by: Vec::new() };
 //! let order = AgreementOrder { account_id: anna, effective_on: BusinessDate::new(0), act };
 //! ledger.agreements(&AgreementCommand::Orders(vec![order]))?.all_created()?;
 //!

@@ -65,9 +65,9 @@ impl Ledger {
     /// for another. A query that panics returns [`LedgerError::Unreadable`] with the panic message.
     ///
     /// ```
-    /// # use fen_ledger::{AccountId, Ledger, Stamp};
+    /// # use fen_ledger::{AccountId, Ledger, Timestamp};
     /// # use std::sync::Arc;
-    /// async fn balance(ledger: &Arc<Ledger>, id: AccountId) -> fen_ledger::Answer<Option<u128>> {
+    /// async fn balance(ledger: &Arc<Ledger>, id: AccountId) -> fen_ledger::LedgerResult<Option<u128>> {
     ///     let account = ledger.ask(move |ledger| ledger.lookup_accounts(&[id])).await?.remove(0);
     ///     Ok(account.map(|account| account.credits_posted.get()))
     /// }

@@ -79,7 +79,7 @@ commands! {
     /// Creates accounts. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// A rejected event is reported as an outcome. A [`Fault`](crate::Fault) means that the command could not
+    /// A rejected event is reported as an outcome. A [`LedgerError`](crate::LedgerError) means that the command could not
     /// be decided.
     create_accounts(events: &[Account], now) -> Accounts(Vec<Outcome<CreateAccountStatus>>) {
         plain(Body::Accounts(events.to_vec()), now)

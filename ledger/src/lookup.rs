@@ -19,7 +19,7 @@ use crate::stop::StopReason;
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded};
 use fen_book::{Account, AccountId, AccountSlot, Book, QueryFilter, RecordNumber};
 use fen_lookup::{
-    BrokenIndex, FeedError, IndexEntry, IndexKind, IndexSource, KeyPositions, Lookup, UNIT_POSITIONS,
+    BrokenIndex, IndexEntry, IndexKind, IndexSource, IndexUpdateError, KeyPositions, Lookup, UNIT_POSITIONS,
     UnitFingerprint,
 };
 use fen_store::background::lower_priority;
@@ -111,8 +111,12 @@ impl<P: Past> IndexSource for Customers<'_, P> {
 /// Brings the indexes up to date. `should_continue` is called between units to decide whether to continue.
 ///
 /// # Errors
-/// Returns a [`FeedError`]. The call can be retried after any error.
-pub fn feed(past: &impl Past, lookup: &Lookup, should_continue: &dyn Fn() -> bool) -> Result<(), FeedError> {
+/// Returns a [`IndexUpdateError`]. The call can be retried after any error.
+pub fn feed(
+    past: &impl Past,
+    lookup: &Lookup,
+    should_continue: &dyn Fn() -> bool,
+) -> Result<(), IndexUpdateError> {
     if let Some(journal) = past.journal() {
         lookup.feed(IndexKind::Reference, &References(journal), should_continue)?;
     }
@@ -163,14 +167,14 @@ impl Indexer {
     /// Updates the indexes. A persistent error is logged only once.
     fn update(&self, should_continue: &dyn Fn() -> bool, last_logged: &mut Option<BrokenIndex>) {
         match feed(self, &self.lookup, should_continue) {
-            Err(FeedError::Broken(error)) => {
+            Err(IndexUpdateError::Broken(error)) => {
                 if last_logged.as_ref() != Some(&error) {
                     tracing::warn!("{error}");
                 }
                 *last_logged = Some(error);
             }
             // Unreadable data is retried later. Until then, searches scan history directly.
-            Ok(()) | Err(FeedError::Source(_)) => {}
+            Ok(()) | Err(IndexUpdateError::Source(_)) => {}
         }
     }
 }

@@ -7,7 +7,7 @@ use fen_book::{CreateAccountStatus, CreateTransferStatus, Outcome};
 
 /// The rejected events of a command. All other events were applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{} of {events} events refused, the first: event {}, {}", .refused.len(), .refused[0].0, .refused[0].1)]
+#[error("{} of {events} events were rejected; the first is event {}, {}", .refused.len(), .refused[0].0, .refused[0].1)]
 pub struct Rejected {
     /// Number of events in the command.
     pub events: usize,
@@ -38,12 +38,12 @@ pub trait AllCreated: Sized {
     /// Returns the outcomes unchanged if every event succeeded, now or on an earlier attempt.
     ///
     /// ```
-    /// # use fen_ledger::{Account, AccountId, AllCreated, Code, Ledger, LedgerCode, Stamp};
-    /// # let ledger = Ledger::in_memory(Stamp::new(1));
+    /// # use fen_ledger::{Account, AccountId, AllCreated, Code, Ledger, LedgerCode, Timestamp};
+    /// # let ledger = Ledger::in_memory(Timestamp::new(1));
     /// let nameless = Account { ledger: LedgerCode::new(156), code: Code::new(1), ..Account::default() };
-    /// let refused = ledger.create_accounts(&[nameless])?.all_created().unwrap_err();
-    /// assert_eq!(refused.to_string(), "1 of 1 events refused, the first: event 0, id_must_not_be_zero");
-    /// # Ok::<(), fen_ledger::Fault>(())
+    /// let rejected = ledger.create_accounts(&[nameless])?.all_created().unwrap_err();
+    /// assert_eq!(rejected.to_string(), "1 of 1 events were rejected; the first is event 0, id_must_not_be_zero");
+    /// # Ok::<(), fen_ledger::LedgerError>(())
     /// ```
     ///
     /// # Errors

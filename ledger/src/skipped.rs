@@ -159,10 +159,10 @@ impl SkippedList {
         let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
         let is_known = |known: &SkippedCommand| known.entry == *entry && known.set_aside == command.set_aside;
         if !command.can_be_skipped() || listed.iter().any(is_known) {
-            let text = format!("entry {entry} of the log, {op}, fails and cannot be passed over: {reason}");
+            let text = format!("entry {entry} of the log, {op}, fails and cannot be skipped: {reason}");
             return Err(LedgerError::Stopped(Arc::from(text)));
         }
-        tracing::error!("entry {entry} of the log, {op}, fails an assertion and is passed over: {reason}");
+        tracing::error!("entry {entry} of the log, {op}, fails an assertion and is skipped: {reason}");
         listed.push(command);
         listed.sort_by_key(|known| known.entry);
         write(self.disk.as_ref(), &listed).map_err(|error| LedgerError::Stopped(error_message(&error)))?;

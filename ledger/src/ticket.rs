@@ -19,7 +19,7 @@ impl Ticket {
     /// Blocks until the reply arrives.
     ///
     /// # Errors
-    /// May return any [`Fault`](crate::Fault).
+    /// May return any [`LedgerError`](crate::LedgerError).
     pub fn wait(self) -> LedgerResult<Reply> {
         self.receiver.recv().map_err(|_| self.stop.error())?
     }
@@ -28,7 +28,7 @@ impl Ticket {
     /// again afterwards.
     ///
     /// # Errors
-    /// May return any [`Fault`](crate::Fault).
+    /// May return any [`LedgerError`](crate::LedgerError).
     pub fn wait_until(&self, deadline: Instant) -> LedgerResult<Option<Reply>> {
         match self.receiver.recv_deadline(deadline) {
             Ok(result) => result.map(Some),

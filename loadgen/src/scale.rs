@@ -28,7 +28,7 @@ mod render;
 mod report;
 
 pub use plan::{CapMechanism, ScaleMethod, ScalePlan, ScaleWorkload};
-pub use report::{CappedRate, CappedTrial, FixedRate, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
+pub use report::{CappedRate, CappedTrial, FixedRateWindow, NodeCost, ScaleGoal, ScaleReport, ScaleRun};
 
 use crate::ProgressWatch;
 use crate::error::LoadResult;

@@ -535,7 +535,7 @@ mod tests {
         counts.sort_unstable_by(|a, b| b.cmp(a));
         assert!(
             (9_000..12_500).contains(&counts[0]),
-            "the hottest account gets one octave's share out of ten: {}",
+            "the hottest account must get about a tenth of the transfers: {}",
             counts[0]
         );
         let top: u32 = counts[..32].iter().sum();

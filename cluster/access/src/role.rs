@@ -35,7 +35,7 @@ pub enum Permission {
     OwnProducts,
     /// Submitting and cancelling files, and managing standing instructions.
     SubmitFiles,
-    /// Approving files.
+    /// Approving payment files that others have submitted.
     ReleaseFiles,
     /// Reporting the progress of files.
     ReportFiles,

@@ -42,7 +42,7 @@ impl Session for MirrorSession {
     }
 }
 
-async fn mirror(security: Security) -> ListenerHandle {
+async fn start_echo_server(security: Security) -> ListenerHandle {
     let listener =
         Listener::bind("127.0.0.1:0".parse().unwrap(), CLUSTER, NodeId(1), security).await.unwrap();
     listener.serve(Arc::new(Mirror)).unwrap()
@@ -61,7 +61,7 @@ fn identities() -> (CertificateAuthority, Security, Security) {
 #[tokio::test(flavor = "multi_thread")]
 async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
     let (_ca, one, two) = identities();
-    let server = mirror(one).await;
+    let server = start_echo_server(one).await;
     let links = Links::new(CLUSTER, NodeId(2), two);
     let link = links.link(NodeId(1), &server.address().to_string(), StreamKind::Append);
     let mut call = link.open();
@@ -81,7 +81,7 @@ async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
 
 #[tokio::test]
 async fn rejection_carries_reason_and_oversized_frame_is_not_sent() {
-    let server = mirror(Security::Plain).await;
+    let server = start_echo_server(Security::Plain).await;
     let links = Links::new(CLUSTER, NodeId(2), Security::Plain);
     let link = links.link(NodeId(1), &server.address().to_string(), StreamKind::Control);
     let rejected = link.call(REQUEST, 0, FrameBody::from(b"no!".to_vec()), TIMEOUT).await;
@@ -96,7 +96,7 @@ async fn rejection_carries_reason_and_oversized_frame_is_not_sent() {
 #[tokio::test]
 async fn wrong_cluster_node_or_name_is_rejected() {
     let (_ca, one, two) = identities();
-    let server = mirror(one).await;
+    let server = start_echo_server(one).await;
     let address = server.address().to_string();
     let request = async |cluster, local, to, security| {
         let link = Links::new(cluster, local, security).link(to, &address, StreamKind::Control);
@@ -117,7 +117,7 @@ async fn wrong_cluster_node_or_name_is_rejected() {
 
 #[tokio::test]
 async fn malformed_input_closes_only_its_connection() {
-    let server = mirror(Security::Plain).await;
+    let server = start_echo_server(Security::Plain).await;
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n................"[..], &[0; 64], b"FEN1"] {
         let mut stream = tokio::net::TcpStream::connect(server.address()).await.unwrap();
         stream.write_all(garbage).await.unwrap();
@@ -136,7 +136,7 @@ async fn malformed_input_closes_only_its_connection() {
 
 #[tokio::test]
 async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
-    let server = mirror(Security::Plain).await;
+    let server = start_echo_server(Security::Plain).await;
     let address = server.address();
     let link = Links::new(CLUSTER, NodeId(2), Security::Plain).link(
         NodeId(1),

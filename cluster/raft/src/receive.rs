@@ -164,7 +164,7 @@ impl PeerSession {
                 self.state_snapshots.remove(&reply.id);
             }
             kind::FORWARD => self.forward(GroupId(group), message, reply),
-            kind::IDLE_GROUPS => {
+            kind::IDLE_HEARTBEAT => {
                 let out_of_sync = self.groups.out_of_sync_groups(self.peer, message)?;
                 reply.send(frame_kind, codec::group_ids(&out_of_sync)).await;
             }

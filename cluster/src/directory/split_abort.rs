@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum SplitChange {
-    /// Records that the parent may be told to release its customers from now on.
+    /// Records that the parent may be instructed to release its customers from now on.
     Release {
         /// The parent, for readers of the log.
         parent: u32,

@@ -178,7 +178,7 @@ impl NodeAccess {
         let FailedCommand { entry, op, reason, set_aside, .. } = failed;
         let quarantine_note = set_aside
             .as_ref()
-            .map_or_else(String::new, |record| format!(", {} {} is set aside", record.kind, record.id));
+            .map_or_else(String::new, |record| format!(", {} {} is quarantined", record.kind, record.id));
         let entry = AuditEntry {
             node: self.node,
             op: "pass_over".to_owned(),

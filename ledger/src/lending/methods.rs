@@ -39,7 +39,7 @@ const fn day_end_step(through: Day) -> LoanCommand {
 }
 
 /// Returns the business date once day-end is complete.
-fn closed(reply: &LoanReply) -> Result<Option<Day>, LendingError> {
+fn date_after_day_end(reply: &LoanReply) -> Result<Option<Day>, LendingError> {
     let LoanReply::DayEnd(step) = reply else { unreachable!("{WRONG_REPLY}") };
     if !matches!(step.outcome.status, LoanStatus::Created | LoanStatus::DayAlreadyClosed) {
         return Err(LendingError::Rejected(step.outcome.status));
@@ -82,7 +82,7 @@ macro_rules! lending_methods {
             pub $($async)? fn close_day(&self, through: Day) -> Result<Day, LendingError> {
                 let command = day_end_step(through);
                 loop {
-                    if let Some(today) = closed(&$run!(self.loans(&command))?)? {
+                    if let Some(today) = date_after_day_end(&$run!(self.loans(&command))?)? {
                         return Ok(today);
                     }
                 }

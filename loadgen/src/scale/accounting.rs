@@ -8,7 +8,7 @@ use super::counters::{self, MeteredWindow};
 use super::nodes::ScaleCluster;
 use super::pace::{PacedResult, SendSchedule};
 use super::plan::ScalePlan;
-use super::report::{FixedRate, NodeCost};
+use super::report::{FixedRateWindow, NodeCost};
 use crate::error::LoadResult;
 use crate::measure::{ratio, to_f64};
 use std::time::Duration;
@@ -22,7 +22,7 @@ const LATENCY_MAX: Duration = Duration::from_secs(5);
 
 /// The usage during one window.
 struct RateSample {
-    summary: FixedRate,
+    summary: FixedRateWindow,
     /// Operations per second of one shard.
     shard_rate: f64,
     /// For each node, per second: CPU seconds, bytes, messages and flushes.
@@ -58,7 +58,7 @@ impl RateSample {
             [*cpu, counted(0), counted(1), counted(2)].map(|total| total / seconds)
         };
         let operations = to_f64(result.operations);
-        let summary = FixedRate {
+        let summary = FixedRateWindow {
             operations: result.operations,
             seconds: *seconds,
             per_second: ratio(operations, seconds - DRAIN.as_secs_f64()),
@@ -101,7 +101,7 @@ mod tests {
     #[test]
     fn idle_cost_drops_out() {
         let sample = |shard_rate: f64| RateSample {
-            summary: FixedRate::default(),
+            summary: FixedRateWindow::default(),
             shard_rate,
             nodes: vec![
                 [0.05 + 4e-6 * shard_rate, 0.0, 0.0, 0.0],

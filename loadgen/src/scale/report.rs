@@ -91,12 +91,12 @@ pub struct NodeCost {
     /// The highest idle cost of any node, as a percentage of one CPU.
     pub idle_cpu_percent_max: f64,
     /// The windows at the lower and the higher rate.
-    pub rates: [FixedRate; 2],
+    pub rates: [FixedRateWindow; 2],
 }
 
 /// One window of the accounting method.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
-pub struct FixedRate {
+pub struct FixedRateWindow {
     /// The number of operations on all shards.
     pub operations: u64,
     /// The time over which usage was measured.

@@ -196,7 +196,7 @@ impl Selection {
             (None, Some(Bound::Date(to))) => (Day::MIN, to),
             (Some(Bound::Date(_)), Some(Bound::Timestamp(_)))
             | (Some(Bound::Timestamp(_)), Some(Bound::Date(_))) => {
-                let message = "--from and --to must both be dates or both be stamps";
+                let message = "--from and --to must both be dates or both be timestamps";
                 return Err(ExportError::Usage(message.to_owned()));
             }
         };

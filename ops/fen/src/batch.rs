@@ -70,7 +70,7 @@ enum Command {
     Submit(submit::Arguments),
     Status(Status),
     Result(ResultArguments),
-    /// Approve a file that waits for a second person, and carry it out
+    /// Approve a file that awaits approval, and execute it
     #[command(after_help = "Example:
   fen batch release SALARIES-2026-03 --data ./books --by bo")]
     Release(DecisionArguments),

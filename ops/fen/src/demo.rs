@@ -138,8 +138,11 @@ fn conclude(
         digest: &digest,
         seconds: started.elapsed().as_secs_f64(),
     };
-    let conclusion =
-        if finding.passed() { "every balance is the sum of its entries" } else { "THE BOOKS ARE NOT RIGHT" };
+    let conclusion = if finding.passed() {
+        "every balance is the sum of its entries"
+    } else {
+        "THE LEDGER IS INCONSISTENT"
+    };
     narrate(&format!(
         "{}{}  {} entries recalculated: {conclusion}.\n  digest {digest}\n{}",
         heading("14. Trial balance of the first ledger"),

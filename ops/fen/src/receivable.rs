@@ -75,7 +75,7 @@ struct Confirm {
     /// Penalty interest on late payment, in per cent per year of 360 days.
     #[arg(long, value_name = "PERCENT", value_parser = percent)]
     penalty_rate: Option<Percent>,
-    /// The loan product for what the bank holds and the buyer does not pay by the due date: it becomes a loan.
+    /// The loan product into which the bank's part is converted if the buyer does not pay by the due date.
     #[arg(long, value_name = "PRODUCT", value_parser = id)]
     overdue_product: Option<u128>,
     /// The receivable's id [default: a new one, which is printed].
@@ -115,7 +115,7 @@ struct ReceivablePart {
     /// The account that holds the part.
     #[arg(value_name = "FROM", value_parser = id)]
     from: u128,
-    /// The account that gets it.
+    /// The receiving account.
     #[arg(value_name = "TO", value_parser = id)]
     to: u128,
     /// The amount of the receivable that changes hands.

@@ -148,8 +148,10 @@ async fn stalled_split_can_be_cancelled_and_restarts_without_a_lost_node() {
         cluster.client.add_shard(shard, vec![4, 2, 3], 0).await.unwrap();
         for endpoint in cluster.nodes.endpoints(&[2, 3]) {
             let node = Client::new(&[endpoint], ClientOptions::default()).unwrap();
-            wait_until("the split is known", async || node.status().await.unwrap().shards_last >= shard)
-                .await;
+            wait_until("the node lists the new shard", async || {
+                node.status().await.unwrap().shards_last >= shard
+            })
+            .await;
         }
     };
 

@@ -26,11 +26,11 @@ pub(crate) enum Task {
     Replay(ReplayArguments),
 }
 
-/// Show how far each target is, as the running relay says it.
+/// Show each target's progress, as reported by the running relay.
 #[derive(Args, Debug)]
 pub(crate) struct StatusArguments {}
 
-/// Send events to a webhook again: those that were set aside, or all since a position.
+/// Send events to a webhook again: its dead letters, or all since a position.
 #[derive(Args, Debug)]
 #[command(after_help = "The relay can keep running during a replay. Each event keeps its original id.")]
 pub(crate) struct ReplayArguments {

@@ -22,7 +22,7 @@ fn minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
 }
 
 /// Formats a minute as `14:05`.
-fn label(minute: u64) -> String {
+fn format_minute(minute: u64) -> String {
     format!("{:02}:{:02}", minute / 60 % 24, minute % 60)
 }
 
@@ -90,7 +90,7 @@ pub(super) fn per_node_chart(
 }
 
 fn draw((title, format_value): (&str, FormatFn), minutes: &[u64], series: &[Series]) -> Markup {
-    let labels: Vec<String> = minutes.iter().copied().map(label).collect();
+    let labels: Vec<String> = minutes.iter().copied().map(format_minute).collect();
     let format_value = |value: i128| format_value(u64::try_from(value).unwrap_or(0));
     line(&Chart { title, labels: &labels, series, format_value: &format_value, has_table: false })
 }
@@ -110,6 +110,6 @@ mod tests {
         let report = NodeReport { samples: vec![sample(0), sample(60)], ..NodeReport::default() };
         assert_eq!(rate(&report.samples, |sample| sample.transfers), 500);
         assert_eq!([0, 3, 30, 98, 104, 12_345].map(tenths), ["0", "0.3", "3", "9.8", "10", "1,234"]);
-        assert_eq!((minutes(&[(1, report)]).len(), label(14 * 60 + 5)), (60, "14:05".to_owned()));
+        assert_eq!((minutes(&[(1, report)]).len(), format_minute(14 * 60 + 5)), (60, "14:05".to_owned()));
     }
 }

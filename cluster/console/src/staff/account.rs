@@ -151,7 +151,7 @@ pub(super) async fn page(
     let found = load_view(&session, page).await?;
     let view = found.ok_or_else(|| Error::not_found(fill!(strings.no_account, account = account_param)))?;
     let lines: Vec<TransferId> = view.statement.lines.iter().map(|line| line.transfer.id).collect();
-    let name = format!("who asked on {account_param}: {:?} {}", lines.first(), lines.len());
+    let name = format!("requesters of account {account_param}: {:?} {}", lines.first(), lines.len());
     let (cash, lookup) = tokio::join!(
         cash::choices(&session, view.position.account.ledger.get()),
         session.slow_lookup((name, started), move |connection| callers(connection, account, &lines))

@@ -164,7 +164,7 @@ fn bucket_number(first: u64) -> u64 {
     files::directory_of(first).to_str().and_then(|name| name.parse().ok()).unwrap_or(0)
 }
 
-/// The file that reaches furthest, judged by file names alone.
+/// The file that reaches furthest, according to file names alone.
 pub(super) fn last_file(disk: &dyn Disk, owner: LogOwner) -> Result<Option<LogRange>, ArchiveError> {
     let directory = group_dir(owner);
     for bucket in buckets(disk, &directory)?.iter().rev() {

@@ -11,7 +11,7 @@ use fen_book::{Book, Timestamp};
 use fen_ledger::past::Past;
 use fen_ledger::search::booked_in;
 use fen_ledger::{LedgerError, LedgerResult, Period, lookup};
-use fen_lookup::{BrokenIndex, FeedError, Lookup};
+use fen_lookup::{BrokenIndex, IndexUpdateError, Lookup};
 use fen_store::journal::Journal;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;
@@ -123,9 +123,9 @@ impl Proposer {
         let reader = ShardReader { proposer: self, from: ReadFrom::Replica };
         let task = reader.history(move |past| {
             Ok(match lookup::feed(past, &index, &should_continue) {
-                Err(FeedError::Broken(broken)) => Some(broken),
+                Err(IndexUpdateError::Broken(broken)) => Some(broken),
                 // Unreadable records are retried later. Until then, searches scan the history directly.
-                Ok(()) | Err(FeedError::Source(_)) => None,
+                Ok(()) | Err(IndexUpdateError::Source(_)) => None,
             })
         });
         task.await

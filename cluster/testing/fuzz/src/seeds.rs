@@ -21,7 +21,7 @@ pub(crate) const DIR: &str = "books";
 pub(crate) const LOG_FILE: &str = "00000000000000000001.wal";
 pub(crate) const MANIFEST_FILE: &str = "MANIFEST-00000000000000000001";
 
-const VALID_SEED: &str = "Fen can read its own output";
+const SEED_EXPECTATION: &str = "Fen can read its own output";
 
 fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
@@ -114,7 +114,7 @@ pub(crate) fn file() -> Vec<Vec<u8>> {
 
 pub(crate) fn rules() -> Vec<Vec<u8>> {
     let example = include_str!("../../../../ops/examples/batch.toml");
-    assert!(Rules::parse(example).is_ok(), "{VALID_SEED}");
+    assert!(Rules::parse(example).is_ok(), "{SEED_EXPECTATION}");
     texts(&[example])
 }
 
@@ -124,9 +124,9 @@ pub(crate) fn log_options() -> WalOptions {
 
 /// Reads the contents of a file.
 fn read_file(disk: &MemoryDisk, name: &str) -> Vec<u8> {
-    let file = disk.open(&Path::new(DIR).join(name)).expect(VALID_SEED);
-    let mut bytes = vec![0; usize::try_from(file.size().expect(VALID_SEED)).expect(VALID_SEED)];
-    file.read_at(&mut bytes, 0).expect(VALID_SEED);
+    let file = disk.open(&Path::new(DIR).join(name)).expect(SEED_EXPECTATION);
+    let mut bytes = vec![0; usize::try_from(file.size().expect(SEED_EXPECTATION)).expect(SEED_EXPECTATION)];
+    file.read_at(&mut bytes, 0).expect(SEED_EXPECTATION);
     bytes
 }
 
@@ -146,22 +146,22 @@ pub(crate) fn log() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
     let dir = Path::new(DIR);
     let opened = Wal::open(disk.clone(), dir, &log_options(), SegmentNumber::FIRST, &mut |_, _| Ok(()));
-    let (mut log, _recovery) = opened.expect(VALID_SEED);
+    let (mut log, _recovery) = opened.expect(SEED_EXPECTATION);
     for (index, body) in (1..).zip(command()) {
         let (group, index) = (GroupId::new(1), LogIndex::new(index));
         log.append(&Entry { group, index, term: 1, kind: 1, timestamp: Timestamp::new(1), body: &body })
-            .expect(VALID_SEED);
-        log.commit().expect(VALID_SEED);
+            .expect(SEED_EXPECTATION);
+        log.commit().expect(SEED_EXPECTATION);
     }
     vec![read_file(&disk, LOG_FILE)]
 }
 
 pub(crate) fn checkpoint() -> Vec<Vec<u8>> {
     let disk = Arc::new(MemoryDisk::new());
-    let mut store = PageStore::open(disk.clone(), Path::new(DIR)).expect(VALID_SEED);
+    let mut store = PageStore::open(disk.clone(), Path::new(DIR)).expect(SEED_EXPECTATION);
     let page = vec![7; PAGE_BYTES];
     let pages = (0..3).map(|number| (PageId { table: 1, page: number }, &page[..]));
-    store.write_checkpoint(pages, b"a header").expect(VALID_SEED);
+    store.write_checkpoint(pages, b"a header").expect(SEED_EXPECTATION);
     vec![read_file(&disk, MANIFEST_FILE)]
 }
 
@@ -189,7 +189,7 @@ pub(crate) fn segment() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn key() -> SigningKey {
-    SigningKey::from_seed("fen.example/books", [7; 32]).expect(VALID_SEED)
+    SigningKey::from_seed("fen.example/books", [7; 32]).expect(SEED_EXPECTATION)
 }
 
 pub(crate) fn proof() -> Vec<Vec<u8>> {

@@ -1,7 +1,8 @@
 //! A node's disk for one run of the node, from start to crash or stop. The underlying memory disk outlives
 //! this session.
 //!
-//! The session is ended by the simulated cluster or in the middle of a chosen call. After that, every call
+//! The simulator ends the session to model a crash, either between disk calls or during a chosen one.
+//! After that, every call
 //! fails without effect: tasks of the ended run may keep running briefly and must not change what the next
 //! run reads.
 

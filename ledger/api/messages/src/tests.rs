@@ -169,7 +169,8 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
 #[test]
 fn no_id_is_unused() {
     let quoted = quoted_texts();
-    // A name may end with a currency, and `fen` looks up underscores as spaces.
+    // Normalise source strings like ids: drop a trailing placeholder such as ` {currency}`, and treat
+    // underscores as spaces.
     let codes = quoted.iter().map(|text| text.split(" {").next().unwrap());
     let codes: BTreeSet<String> = codes.map(|code| code_id("", code).replace('_', "-")).collect();
     let is_name_character = |character: char| character.is_alphanumeric() || character == '_';

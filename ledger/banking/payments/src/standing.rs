@@ -157,8 +157,8 @@ fn instruction(
     })
 }
 
-/// Enters a file for each date with due instructions, up to the business date. Returns the next such date
-/// after it.
+/// Registers one payment file for each date on which standing instructions are due, up to the business date.
+/// Returns the next such date after it.
 ///
 /// # Errors
 /// See [`RunError`]. Repeating the call resumes the work.

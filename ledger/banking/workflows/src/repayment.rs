@@ -57,7 +57,8 @@ impl Repayment {
         let (first, other) = if settles { (prepay, repay(amount)) } else { (repay(amount), prepay) };
         let outcome = send(first)?;
         if outcome.status == "exists_with_different_op" {
-            // A retry sees the loan as the first attempt left it, and so picks the other operation.
+            // This is a retry. The first attempt changed the balance, and with it the choice between a
+            // repayment and a prepayment, so send the operation that it used.
             return send(other);
         }
         Ok(outcome)

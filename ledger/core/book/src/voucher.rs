@@ -6,7 +6,7 @@ use crate::transfer::Transfer;
 /// The code of a voucher's transfers and of their reversals.
 pub const VOUCHER_CODE: u16 = 9_904;
 
-/// The `user_data_32` that tells those transfers from a client's own with the same code.
+/// The `user_data_32` that distinguishes those transfers from a client's own with the same code.
 pub const VOUCHER_MARK: u32 = 0x6665_6e76;
 
 /// Returns whether a transfer is a leg of a voucher, or the reversal of one.

@@ -182,7 +182,7 @@ named! {
         PrincipalTooLarge = 20, "principal_too_large", "principal", "lend at most 10^19 minor units";
         RateTooLarge = 30, "rate_too_large", "annual_rate or daily_rate",
             "specify at most 10000 percent per year or 100 percent per day";
-        PeriodsOutOfRange = 40, "periods_out_of_range", "periods", "state 1 to 1200 instalments";
+        PeriodsOutOfRange = 40, "periods_out_of_range", "periods", "specify 1 to 1200 instalments";
         PeriodMustNotBeZero = 50, "period_must_not_be_zero", "period.every", "make the period at least one unit long";
         FirstDueMustFollowDisbursement = 60, "first_due_must_follow_disbursement", "first_due_on",
             "the first instalment must fall due after disbursed_on";

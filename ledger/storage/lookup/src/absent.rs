@@ -1,6 +1,6 @@
 //! The stub used without the `sled` feature: an index that covers nothing, so searches scan all of history.
 
-use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
+use crate::{BrokenIndex, IndexKind, IndexSource, IndexUpdateError};
 use std::marker::PhantomData;
 use std::path::Path;
 
@@ -43,7 +43,7 @@ impl Lookup {
         _kind: IndexKind,
         _source: &S,
         _is_wanted: &dyn Fn() -> bool,
-    ) -> Result<(), FeedError> {
+    ) -> Result<(), IndexUpdateError> {
         Ok(())
     }
 }

@@ -10,7 +10,7 @@ use crate::run::{
     HashedEntry, IndexRun, LIST_KEY, bits_for, hash, hashed, list_value, read_list, runs_to_merge,
     sort_entries,
 };
-use crate::{BrokenIndex, FeedError, IndexKind, IndexSource, run_file};
+use crate::{BrokenIndex, IndexKind, IndexSource, IndexUpdateError, run_file};
 use sha2::{Digest, Sha256};
 use std::fmt::Display;
 use std::fs;
@@ -147,7 +147,10 @@ impl KindIndex {
     }
 }
 
-fn source_fingerprint<S: IndexSource>(source: &S, units: Range<u32>) -> Result<Option<[u8; 32]>, FeedError> {
+fn source_fingerprint<S: IndexSource>(
+    source: &S,
+    units: Range<u32>,
+) -> Result<Option<[u8; 32]>, IndexUpdateError> {
     let mut hasher = Sha256::new();
     for unit in units {
         match source.name(unit).map_err(|error| source_error(&error))? {
@@ -159,7 +162,7 @@ fn source_fingerprint<S: IndexSource>(source: &S, units: Range<u32>) -> Result<O
 }
 
 /// Verifies that the runs were built from the source's current units.
-fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), FeedError> {
+fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), IndexUpdateError> {
     let units = source.units().map_err(|error| source_error(&error))?;
     for run in runs {
         if run.last >= units {
@@ -172,8 +175,8 @@ fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), Feed
     Ok(())
 }
 
-fn source_error(error: &dyn Display) -> FeedError {
-    FeedError::Source(Arc::from(error.to_string()))
+fn source_error(error: &dyn Display) -> IndexUpdateError {
+    IndexUpdateError::Source(Arc::from(error.to_string()))
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -249,16 +252,16 @@ impl Lookup {
     /// decide whether to continue.
     ///
     /// # Errors
-    /// Returns a [`FeedError`]. The call can be retried after any error.
+    /// Returns a [`IndexUpdateError`]. The call can be retried after any error.
     pub fn feed<S: IndexSource>(
         &self,
         kind: IndexKind,
         source: &S,
         should_continue: &dyn Fn() -> bool,
-    ) -> Result<(), FeedError> {
+    ) -> Result<(), IndexUpdateError> {
         let _guard = locked(&self.update_lock);
         let result = self.feed_all(kind, source, should_continue);
-        if let Err(FeedError::Broken(reason)) = &result {
+        if let Err(IndexUpdateError::Broken(reason)) = &result {
             self.mark_broken(reason.clone());
         }
         result
@@ -269,7 +272,7 @@ impl Lookup {
         kind: IndexKind,
         source: &S,
         should_continue: &dyn Fn() -> bool,
-    ) -> Result<(), FeedError> {
+    ) -> Result<(), IndexUpdateError> {
         let open = self.open_to_feed()?;
         let mut indexed = open.kinds[kind_index(kind)].clone();
         if !indexed.is_verified {
@@ -311,7 +314,7 @@ impl Lookup {
         indexed: &mut KindIndex,
         range: Range<usize>,
         source: &S,
-    ) -> Result<bool, FeedError> {
+    ) -> Result<bool, IndexUpdateError> {
         let old: Vec<IndexRun> = indexed.runs[range.clone()].to_vec();
         let (Some(first), Some(last)) = (old.first(), old.last()) else { return Ok(false) };
         let Some(name) = source_fingerprint(source, first.first..last.last + 1)? else { return Ok(false) };

@@ -102,7 +102,7 @@ pub struct BrokenIndex(pub Arc<str>);
 
 /// The error that stopped an index update.
 #[derive(Debug, thiserror::Error)]
-pub enum FeedError {
+pub enum IndexUpdateError {
     /// The index is broken. The next update starts with an empty one.
     #[error(transparent)]
     Broken(#[from] BrokenIndex),

@@ -186,7 +186,7 @@ mod tests {
     use super::*;
 
     /// Reads settings from these variables only. No request is sent.
-    fn error_of(variables: &[(&str, &str)]) -> String {
+    fn settings_error(variables: &[(&str, &str)]) -> String {
         let environment = |name: &str| {
             variables.iter().find(|(known, _)| *known == name).map(|(_, value)| (*value).to_owned())
         };
@@ -197,21 +197,26 @@ mod tests {
     fn endpoint_and_credentials_have_no_default() {
         let endpoint = ("AWS_ENDPOINT_URL", "http://127.0.0.1:9");
         let (id, secret) = (("AWS_ACCESS_KEY_ID", "id"), ("AWS_SECRET_ACCESS_KEY", "secret"));
-        assert_eq!(error_of(&[endpoint, id, secret]), "");
-        assert!(error_of(&[id, secret]).starts_with("AWS_ENDPOINT_URL is not set"));
-        assert_eq!(error_of(&[endpoint]), "AWS_ACCESS_KEY_ID is not set");
+        assert_eq!(settings_error(&[endpoint, id, secret]), "");
+        assert!(settings_error(&[id, secret]).starts_with("AWS_ENDPOINT_URL is not set"));
+        assert_eq!(settings_error(&[endpoint]), "AWS_ACCESS_KEY_ID is not set");
         assert_eq!(
-            error_of(&[endpoint, id, ("AWS_SECRET_ACCESS_KEY", "")]),
+            settings_error(&[endpoint, id, ("AWS_SECRET_ACCESS_KEY", "")]),
             "AWS_SECRET_ACCESS_KEY is not set"
         );
-        assert!(error_of(&[endpoint, ("AWS_ACCESS_KEY_ID", "id\n"), secret]).contains("invalid character"));
+        assert!(
+            settings_error(&[endpoint, ("AWS_ACCESS_KEY_ID", "id\n"), secret]).contains("invalid character")
+        );
         let remote = ("AWS_ENDPOINT_URL", "http://storage.invalid");
-        assert!(error_of(&[remote, id, secret]).contains("AWS_ALLOW_HTTP"));
-        assert_eq!(error_of(&[remote, id, secret, ("AWS_ALLOW_HTTP", "true")]), "");
+        assert!(settings_error(&[remote, id, secret]).contains("AWS_ALLOW_HTTP"));
+        assert_eq!(settings_error(&[remote, id, secret, ("AWS_ALLOW_HTTP", "true")]), "");
         for invalid in
             ["storage.invalid", "https://", "https://storage.invalid:99999", "https://storage.invalid/?a"]
         {
-            assert!(error_of(&[("AWS_ENDPOINT_URL", invalid), id, secret]).contains("must be"), "{invalid}");
+            assert!(
+                settings_error(&[("AWS_ENDPOINT_URL", invalid), id, secret]).contains("must be"),
+                "{invalid}"
+            );
         }
     }
 }

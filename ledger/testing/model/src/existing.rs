@@ -56,7 +56,7 @@ pub(crate) fn transfer(
             effective.credit_account_id != existing.credit_account_id,
             Status::ExistsWithDifferentCreditAccountId,
         ),
-        (!could_have_moved(&effective, existing), Status::ExistsWithDifferentAmount),
+        (!amount_is_consistent(&effective, existing), Status::ExistsWithDifferentAmount),
         (effective.user_data_128 != existing.user_data_128, Status::ExistsWithDifferentUserData128),
         (effective.user_data_64 != existing.user_data_64, Status::ExistsWithDifferentUserData64),
         (effective.user_data_32 != existing.user_data_32, Status::ExistsWithDifferentUserData32),
@@ -71,7 +71,7 @@ pub(crate) fn transfer(
 
 /// Returns whether the requested amount is consistent with the amount moved. A balancing transfer's amount is
 /// an upper bound.
-fn could_have_moved(request: &Transfer, existing: &Transfer) -> bool {
+fn amount_is_consistent(request: &Transfer, existing: &Transfer) -> bool {
     if request.flags.intersects(TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT)) {
         request.amount >= existing.amount
     } else {

@@ -41,7 +41,7 @@ pub(super) struct Arguments {
     /// Carry out payments that repeat those of an earlier file.
     #[arg(long)]
     confirm_repeats: bool,
-    /// Carry out only what no earlier file has paid, and list it.
+    /// Execute and list only the items that no earlier file has paid.
     #[arg(long, conflicts_with = "confirm_repeats")]
     only_new: bool,
 }

@@ -52,7 +52,7 @@ pub(super) struct Backup {
     /// The directory or s3:// URL for the backup; it may have earlier ones.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
-    /// Read all files in the directory, and copy damaged ones again. Without it each run reads a seventh, so that a week of nightly runs reads all.
+    /// Read all files in the directory, and copy corrupt ones again. By default each run reads a seventh, so a week of nightly runs covers all files.
     #[arg(long)]
     check: bool,
     #[command(flatten)]
@@ -87,7 +87,7 @@ pub(super) struct Restore {
     /// Restore to this point in time, from the last backup before it and the archived logs.
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// The directory or s3:// URL with the log archive [default: as the configuration says].
+    /// The directory or s3:// URL with the log archive [default: from the configuration].
     #[arg(long, value_name = "DIR", requires = "until")]
     archive: Option<PathBuf>,
     /// Write only this node's data.
@@ -115,7 +115,7 @@ pub(super) fn backup_error(error: BackupError) -> Failure {
         BackupError::File { .. } => Failure::unreachable(error.to_string()),
         BackupError::Rejected(reason) => Failure::rejected(reason),
         BackupError::Corrupt(_) => Failure::rejected(error.to_string()).help(
-            "fen cluster backup --check fetches it anew while the cluster runs; else take another backup or copy",
+            "fen cluster backup --check copies it again while the cluster runs; otherwise use another backup or copy",
         ),
     }
 }

@@ -137,7 +137,7 @@ async fn status_from_leader(connection: &ClusterArgs, client: &Client) -> Result
     Ok(status)
 }
 
-/// Tells a lasting problem from a passing one, such as an archive file that is still being copied.
+/// Distinguishes a persistent problem from a transient one, such as an archive file that is still being copied.
 #[derive(Default)]
 struct Debounce {
     since: Option<Instant>,

@@ -150,7 +150,7 @@ pub(crate) struct Reschedule {
     /// The new number of instalments.
     #[arg(long, value_name = "N")]
     periods: Option<u16>,
-    /// All that is owed is spread anew, and first due on this day.
+    /// Restructure the entire debt, with the first instalment due on this day.
     #[arg(long, value_name = "DATE", value_parser = day)]
     first_due_on: Option<Day>,
     /// Spread the past-due amount over the remaining instalments.

@@ -214,7 +214,7 @@ fn status_report_shows_the_collected_amount() {
     assert_eq!(texts(&report, "OrgnlCtrlSum"), ["609.345"; 2], "rejected items count too");
     assert_eq!(texts(&report, "DtldSts"), ["ACSC", "ACWC", "RJCT", "ACSC", "ACWC", "RJCT"]);
     assert_eq!(texts(&report, "DtldCtrlSum")[..3], ["7.00", "600.00", "2.345"]);
-    assert_eq!(texts(&report, "AddtlInf")[0], "taken: 510.00 of 600.00 CNY; no more was there");
+    assert_eq!(texts(&report, "AddtlInf")[0], "collected 510.00 of 600.00 CNY; insufficient funds");
     assert!(report.contains("<IntrBkSttlmAmt Ccy=\"CNY\">510.00</IntrBkSttlmAmt>"), "{report}");
 }
 

@@ -86,7 +86,7 @@ fn partial_collection_of_due_amount_is_reported_with_its_timestamp() {
         bank.file("collect.csv", "id,act,loan_id,debit_account,amount,currency\nC-1,repay,55,9,due,CNY\n");
     bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "C"]);
     let report = bank.result("C", "pain.002");
-    assert!(report.contains("taken: 70.00 CNY of what was due; the rest is asked for again"), "{report}");
+    assert!(report.contains("collected 70.00 CNY of the amount due; the rest will be retried"), "{report}");
     let results = bank.result("C", "csv");
     assert!(results.contains(",due,CNY,70.00,PDNG,AM04,short,"), "{results}");
     assert!(!results.trim_end().ends_with(",short,0"), "{results}");

@@ -30,7 +30,7 @@ use maud::{Markup, html};
 const PATH: &str = "/console/vouchers";
 
 /// The number of lines in the form.
-const LINES: usize = 6;
+const FORM_LINE_COUNT: usize = 6;
 
 /// A code with more accounts than this holds customers' accounts, which are not suggested.
 const ACCOUNTS_PER_CODE_MAX: u64 = 20;
@@ -137,7 +137,7 @@ fn form(
     let fields = html! {
         p.quiet { (strings.voucher_help) }
         div.full { (input.field(strings.narrative, "narrative", FieldKind::Text, "")) }
-        div.full.entries { (layout::table(&columns, &(1..=LINES).map(row).collect::<Vec<_>>())) }
+        div.full.entries { (layout::table(&columns, &(1..=FORM_LINE_COUNT).map(row).collect::<Vec<_>>())) }
         datalist #accounts data-live=[refresh] { @for (account, name) in accounts { option value=(account_label(*account, name)) {} } }
         button { (strings.post_voucher) }
     };
@@ -180,7 +180,7 @@ fn parse_lines(
 ) -> Result<(u32, Vec<VoucherLine>), ActionError> {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let (mut currency, mut lines) = (None, Vec::new());
-    for (line, [account, debit, credit]) in (1..=LINES).zip(entered) {
+    for (line, [account, debit, credit]) in (1..=FORM_LINE_COUNT).zip(entered) {
         if account.is_empty() && debit.is_empty() && credit.is_empty() {
             continue;
         }
@@ -222,7 +222,7 @@ pub(super) async fn post(posted: PostedForm) -> PageResult {
     let line = |line: usize| {
         ["account", "debit", "credit"].map(|field| posted.text(&format!("{field}{line}")).to_owned())
     };
-    let entered: Vec<[String; 3]> = (1..=LINES).map(line).collect();
+    let entered: Vec<[String; 3]> = (1..=FORM_LINE_COUNT).map(line).collect();
     let file = session.customers.clone();
     let result = run_action(session, move |books| {
         let (ledger, lines) = parse_lines(books, &entered)?;

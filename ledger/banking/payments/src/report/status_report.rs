@@ -219,12 +219,12 @@ fn is_partial(outcome: &Outcome) -> bool {
 fn partial_collection_info(item: &Item, outcome: &Outcome) -> String {
     let collected = money(outcome.moved, item.ledger);
     let rest =
-        if outcome.status == ItemStatus::Short { "the rest is asked for again" } else { "no more was there" };
+        if outcome.status == ItemStatus::Short { "the rest will be retried" } else { "insufficient funds" };
     let currency = currency_code(item.ledger);
     if item.amount == DUE {
-        return format!("taken: {collected} {currency} of what was due; {rest}");
+        return format!("collected {collected} {currency} of the amount due; {rest}");
     }
-    format!("taken: {collected} of {} {currency}; {rest}", money(item.amount, item.ledger))
+    format!("collected {collected} of {} {currency}; {rest}", money(item.amount, item.ledger))
 }
 
 /// Writes the requested amount (`InstdAmt`) and, for a partial collection, the settled amount

@@ -63,7 +63,7 @@ impl RemittanceStore {
             return self.for_loan_posting(line);
         }
         let (key, id) = (transfer.user_data_128, transfer.id.get());
-        (key != 0 && self.has(key)).then(|| self.in_file(key, |store| store.find(id)))?
+        (key != 0 && self.has(key)).then(|| self.with_text_store(key, |store| store.find(id)))?
     }
 
     /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the
@@ -80,7 +80,7 @@ impl RemittanceStore {
         let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
         let mut with_loans = self.with_loans.take().unwrap_or_else(|| self.files_with_loans());
         let found = with_loans.iter().enumerate().find_map(|(index, key)| {
-            let info = self.in_file(*key, |store| match store.find(id)? {
+            let info = self.with_text_store(*key, |store| match store.find(id)? {
                 Some(info) => Ok(Some(info)),
                 None => store.find_collected(id, loan, day),
             });
@@ -102,7 +102,7 @@ impl RemittanceStore {
             self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
         let found = instruction_files.iter().enumerate().find_map(|(index, key)| {
             let payment_id = FileIds::from_key(*key).item(&instruction, 0);
-            Some((index, self.in_file(*key, |store| store.find(payment_id))?))
+            Some((index, self.with_text_store(*key, |store| store.find(payment_id))?))
         });
         if let Some((index, _)) = found {
             instruction_files.swap(0, index);
@@ -136,7 +136,7 @@ impl RemittanceStore {
         self.on_nodes.get_or_insert_with(load_keys).contains(&key)
     }
 
-    pub(super) fn in_file<T>(
+    pub(super) fn with_text_store<T>(
         &mut self,
         key: u128,
         find: impl FnOnce(&mut Store) -> std::io::Result<Option<T>>,

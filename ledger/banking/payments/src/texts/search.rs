@@ -77,7 +77,7 @@ impl RemittanceStore {
                 continue;
             }
             // Skip a file whose texts cannot be read, as statements do.
-            let scanned = self.in_file(*key, |store| {
+            let scanned = self.with_text_store(*key, |store| {
                 store.scan(terms, offset, &mut budget_bytes, &mut results.payments).map(Some)
             });
             if let Some(Some(offset)) = scanned {

@@ -154,7 +154,7 @@ pub fn from_fields(
 ) -> Result<Case, LineErrors> {
     let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
     let (envelope, features) = match fields.iter().find(|(name, _)| name == "features") {
-        Some((_, Json::Object(nested))) => (envelope(fields).map_err(line_error)?, nested.as_slice()),
+        Some((_, Json::Object(nested))) => (parse_envelope(fields).map_err(line_error)?, nested.as_slice()),
         Some(_) | None => (CaseEnvelope::default(), fields),
     };
     let shared = apply_shared_records(&envelope, reader, context).map_err(|error| {
@@ -178,7 +178,7 @@ pub fn from_fields(
     Ok(Case { id, customer, amount, account, first_time_borrower, features, shared })
 }
 
-fn envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
+fn parse_envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
     let mut envelope = CaseEnvelope::default();
     for (index, (name, value)) in fields.iter().enumerate() {
         let field = Path::Root.field(name);

@@ -16,7 +16,7 @@ named! {
         LedgerMustNotBeZero = 30, "ledger_must_not_be_zero", "specify the currency by its ISO 4217 number";
         LedgerMustNotChange = 40, "ledger_must_not_change", "a product's currency cannot change: use a different id for another currency";
         PeriodsAndDueDatesAreExclusive = 50, "periods_and_due_dates_are_exclusive", "specify only one of the two";
-        PeriodsOutOfRange = 52, "periods_out_of_range", "state 1 to 1200 instalments";
+        PeriodsOutOfRange = 52, "periods_out_of_range", "specify 1 to 1200 instalments";
         PeriodMustNotBeZero = 54, "period_must_not_be_zero", "make each period at least one unit long";
         DueDatesMustRise = 56, "due_dates_must_rise", "list each date once, in ascending order";
         AmountOutOfRange = 58, "amount_out_of_range", "specify amounts from 0 to 10^18 minor units";

@@ -135,13 +135,13 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
     #[inline]
     pub(crate) fn get_mut(&mut self, slot: usize) -> &mut T {
         if !self.is_resident(slot) {
-            self.revive(slot / PER_PAGE, slot % PER_PAGE);
+            self.load_retired(slot / PER_PAGE, slot % PER_PAGE);
         }
         self.table.get_mut(slot)
     }
 
     #[cold]
-    fn revive(&mut self, page: usize, index_in_page: usize) {
+    fn load_retired(&mut self, page: usize, index_in_page: usize) {
         let record = self.table.read_evicted(page, index_in_page);
         let stored = &mut self.table.pages[page];
         if matches!(stored, StoredPage::Absent) {

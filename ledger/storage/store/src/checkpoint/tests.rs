@@ -224,13 +224,13 @@ fn survives_power_loss_at_every_call() {
     }
 }
 
-/// Runs two lifetimes. The first writes the initial checkpoints, and the second reads them and continues.
+/// Opens the store twice. The first run writes the initial checkpoints, and the second reads them and continues.
 fn run_two_lifetimes(disk: &MemoryDisk, finished: &mut u64) -> Result<(), CheckpointError> {
     run_lifetime(disk, finished, 2)?;
     run_lifetime(disk, finished, 2)
 }
 
-/// Returns the number of disk calls that two lifetimes make.
+/// Returns the number of disk calls that those two runs make.
 fn calls_in_two_lifetimes() -> u64 {
     let disk = MemoryDisk::new();
     run_two_lifetimes(&disk, &mut 0).unwrap();

@@ -102,7 +102,7 @@ pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
             return lost::list(&client, &successor.client, &takeover.feed, json).await;
         }
         let stopped_at = confirm_fence(&client).await?;
-        // A site that was fenced earlier may have a successor that this command was not told about.
+        // A site that was fenced earlier may have a successor that this command does not specify.
         let awaits_standby = is_planned && (status.fence.is_none() || successor.is_some());
         let standby =
             if awaits_standby { Some(await_handover(&client, successor, stopped_at).await?) } else { None };

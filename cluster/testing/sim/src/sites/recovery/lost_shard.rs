@@ -60,7 +60,7 @@ impl TwoSiteRun {
     }
 
     /// Runs the recovery on a copy of a stopped node's disk, and gives the node the result.
-    fn recover_on(
+    fn recover_on_node(
         &mut self,
         directory: &Path,
         node: u64,
@@ -123,7 +123,7 @@ impl TwoSiteRun {
         self.supervise_for(Duration::from_secs(5)).await;
         let mut healthy = books_of(&self.sites[0]).await;
         healthy.remove(&group);
-        let recovered = self.recover_on(directory, node, (group, until, &replacements))?;
+        let recovered = self.recover_on_node(directory, node, (group, until, &replacements))?;
         for transfer in &recovered.transfers {
             self.trace.cover(if transfer.suspense.is_some() {
                 "transfer put in suspense"
