@@ -47,7 +47,7 @@ pub(crate) mod kind {
     /// Requires protocol version [`HEARTBEATS_SINCE`](super::HEARTBEATS_SINCE).
     pub(crate) const HEARTBEAT: Kind = Kind(27);
     /// Kind 28. Requires protocol version [`MIN_PROTOCOL_VERSION`](crate::idle::MIN_PROTOCOL_VERSION).
-    pub(crate) const IDLE_GROUPS: Kind = crate::idle::KIND;
+    pub(crate) const IDLE_HEARTBEAT: Kind = crate::idle::KIND;
     /// Sent before a snapshot. Earlier releases reject it as unknown.
     pub(crate) const TERM_STARTS: Kind = Kind(29);
 }

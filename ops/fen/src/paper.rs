@@ -67,7 +67,7 @@ enum DocumentCommand {
         /// Write CSV instead of PDF.
         #[arg(long)]
         csv: bool,
-        /// Send each to its customer's e-mail address, as paper.toml says. What was sent lies in `sent` in the directory, and is not sent
+        /// Send each to its customer's e-mail address, as configured in paper.toml. Sent documents are kept in `sent` in the directory, and are not sent
         /// again; the statements of customers without an address stay in the directory, to be printed.
         #[arg(long)]
         mail: bool,
@@ -141,7 +141,7 @@ impl PeriodArguments {
 /// The language and the ledger.
 #[derive(Args, Debug)]
 pub(crate) struct DocumentOptions {
-    /// The language: en or zh [default: as paper.toml says, else en].
+    /// The language: en or zh [default: from paper.toml, or en].
     #[arg(long, value_name = "LANGUAGE", value_parser = language)]
     language: Option<Language>,
     /// The directory with paper.toml and payment files [default: batches in the data directory; with --endpoint ./batches].
@@ -154,7 +154,7 @@ pub(crate) struct DocumentOptions {
 /// The destination of a document.
 #[derive(Args, Debug)]
 struct DocumentTarget {
-    /// The file to write, ending in .pdf or .csv; - writes a PDF to standard output [default: a PDF here, named by what it is].
+    /// The file to write, ending in .pdf or .csv; - writes a PDF to standard output [default: a PDF in the current directory, named after the document].
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     #[command(flatten)]

@@ -86,7 +86,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     };
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
-    let name = format!("asked for loan {number}, {}", ids.len());
+    let name = format!("requesters of loan {number}, {}", ids.len());
     let lookup =
         session.slow_lookup((name, started), move |connection| connection.asked_by(ids.clone())).await.ok();
     let requesters =
