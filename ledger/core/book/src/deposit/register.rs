@@ -5,20 +5,18 @@
 //! `since` and is stored in the account itself. Every index is derived from the tables, so a checkpoint holds
 //! only the tables.
 
+mod checkpoint;
+
 use super::accruals::Accruals;
 use super::details::DepositDetails;
 use super::index::{to_u32, to_usize};
-use super::overdrafts::PastOverdrafts;
-use super::paid_interest::PaidInterest;
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
 use super::up_to_date_cache::UpToDateCache;
-use super::value_days::{PackedTable, ValueDays};
+use super::value_days::ValueDays;
 use crate::account::Account;
-use crate::codec::{Reader, Writer};
-use crate::pages::{PageCopy, PagedTable, per_page};
+use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountSlot, Amount, TransferId};
-use crate::tables::{Table, TablePage};
 use fen_deposits::Term;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -474,196 +472,5 @@ impl Deposits {
                 record.last_step = 0;
             }
         }
-    }
-
-    fn is_empty(&self) -> bool {
-        self.versions.is_empty()
-    }
-
-    pub(crate) fn freeze(&mut self) {
-        self.records.freeze();
-        self.steps.freeze();
-        self.value_days.table.freeze();
-    }
-
-    pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
-        let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
-        let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.records.take_frozen(remaining).into_iter().map(to_page(Table::DepositRecords)));
-        let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.steps.take_frozen(remaining).into_iter().map(to_page(Table::DepositSteps)));
-        let remaining = pages_max.saturating_sub(pages.len());
-        pages.extend(self.value_days.table.take_frozen(remaining).into_iter().map(to_page(Table::ValueDays)));
-    }
-
-    pub(crate) fn has_frozen(&self) -> bool {
-        self.records.has_frozen() || self.steps.has_frozen() || self.value_days.table.has_frozen()
-    }
-
-    /// Serializes the products and table lengths in a self-delimiting format. Empty for a book without
-    /// deposits.
-    pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
-        if self.is_empty() {
-            return writer.bytes;
-        }
-        writer.u32(to_u32(self.versions.len()));
-        self.versions.iter().for_each(|product| writer.deposit_product(product));
-        writer.u32(to_u32(self.records.len()));
-        writer.u32(to_u32(self.steps.len()));
-        writer.u32(self.free);
-        writer.u32(to_u32(self.accruals.posted.len()));
-        for (group, (payable, receivable)) in &self.accruals.posted {
-            writer.u32(*group);
-            writer.u128(payable.cast_unsigned());
-            writer.u128(receivable.cast_unsigned());
-        }
-        writer.u32(to_u32(self.specified_value_date.len()));
-        for ((index, transfer), on) in &self.specified_value_date {
-            writer.u32(*index);
-            writer.u128(*transfer);
-            writer.day(day(*on));
-        }
-        self.write_extensions(&mut writer);
-        writer.bytes
-    }
-
-    /// Writes the fields added after the original deposit format. Writes nothing if none is in use.
-    fn write_extensions(&self, writer: &mut Writer) {
-        let extended = self.versions.iter().enumerate().filter(|(_, product)| product.has_extended_fields());
-        let extended: Vec<(usize, &DepositProduct)> = extended.collect();
-        let value_days = self.value_days.table.len();
-        let has_details = value_days > 0
-            || !self.details.is_empty()
-            || self.versions.iter().any(|product| product.terms.has_later_fields());
-        if extended.is_empty() && self.sweeps.is_empty() && !has_details {
-            return;
-        }
-        let has_overdrafts = !self.details.past_overdrafts.is_empty();
-        writer.u8(match (has_details, has_overdrafts) {
-            (_, true) => 4,
-            (true, false) => 3,
-            (false, false) => 1,
-        });
-        writer.list(&extended, |writer, (position, product)| {
-            writer.u32(to_u32(*position));
-            writer.extended_fields(product);
-        });
-        self.sweeps.write(writer);
-        if has_details {
-            self.details.write(writer, &self.versions);
-            self.details.write_reversals(writer);
-            writer.u32(to_u32(value_days));
-        }
-        if has_overdrafts {
-            self.details.past_overdrafts.write(writer);
-        }
-    }
-
-    fn read_extensions(&mut self, reader: &mut Reader<'_>, mut value_days: PackedTable) -> Option<()> {
-        if reader.has_only_zeros() {
-            return value_days.restore_len(0).then_some(());
-        }
-        let format_version = reader.u8().filter(|format_version| (1..=4).contains(format_version))?;
-        let versions = &mut self.versions;
-        reader.list(super::PRODUCTS_MAX, |reader| {
-            let position = to_usize(reader.u32()?);
-            let product = reader.extended_fields(versions.get(position)?.clone())?;
-            versions[position] = product;
-            Some(())
-        })?;
-        self.sweeps = Sweeps::read(reader)?;
-        if format_version > 1 {
-            self.details = DepositDetails::read(reader, &mut self.versions)?;
-        }
-        let mut len = 0;
-        if format_version >= 3 {
-            self.details.read_reversals(reader)?;
-            len = reader.u32()?;
-        }
-        if format_version == 4 {
-            self.details.past_overdrafts = PastOverdrafts::read(reader)?;
-        }
-        if !value_days.restore_len(to_usize(len)) {
-            return None;
-        }
-        self.value_days = ValueDays::restore(value_days)?;
-        if format_version == 2 {
-            // In this format, each deposit's value days were stored inline rather than in their own pages.
-            let paid = reader.map(|reader| Some((reader.u32()?, PaidInterest::read(reader)?)))?;
-            for (index, paid) in &paid {
-                self.value_days.insert(*index, paid);
-            }
-        }
-        let deposits = self.records.len();
-        let fits = self.sweeps.indexes_in_bounds(deposits)
-            && self.details.has_valid_indices(deposits)
-            && self.value_days.indexes_in_bounds(deposits);
-        fits.then_some(())
-    }
-
-    /// Restores the deposits from a checkpoint.
-    ///
-    /// # Errors
-    /// Returns an error message if the bytes and the tables are inconsistent.
-    pub(crate) fn restore(
-        bytes: &[u8],
-        records: Records,
-        steps: Steps,
-        value_days: PackedTable,
-    ) -> Result<Self, String> {
-        Self::read(bytes, records, steps, value_days)
-            .ok_or_else(|| "the deposits in the checkpoint are corrupt or inconsistent".to_owned())
-    }
-
-    fn read(bytes: &[u8], records: Records, steps: Steps, value_days: PackedTable) -> Option<Self> {
-        let mut deposits = Self { records, steps, ..Self::default() };
-        let mut reader = Reader::new(bytes);
-        if !reader.is_at_end() {
-            for _ in 0..reader.u32()? {
-                deposits.versions.push(reader.deposit_product()?);
-            }
-            let (records, steps) = (reader.u32()?, reader.u32()?);
-            deposits.free = reader.u32()?;
-            for _ in 0..reader.u32()? {
-                let (group, posted) = (reader.u32()?, (reader.u128()?, reader.u128()?));
-                deposits.accruals.posted.insert(group, (posted.0.cast_signed(), posted.1.cast_signed()));
-            }
-            if !deposits.records.restore_len(to_usize(records))
-                || !deposits.steps.restore_len(to_usize(steps))
-            {
-                return None;
-            }
-        }
-        if !deposits.versions.is_empty() {
-            for _ in 0..reader.u32()? {
-                let (index, transfer, on) = (reader.u32()?, reader.u128()?, reader.day()?);
-                deposits.specified_value_date.insert((index, transfer), on.number());
-            }
-            deposits.read_extensions(&mut reader, value_days)?;
-        }
-        let versions = deposits.versions.len();
-        if deposits.accruals.posted.keys().any(|group| to_usize(*group) >= versions) {
-            return None;
-        }
-        let is_valid = |record: &DepositRecord| {
-            to_usize(record.version) < versions && to_usize(record.last_step) <= deposits.steps.len()
-        };
-        if !deposits.records.iter().all(is_valid) || !reader.has_only_zeros() {
-            return None;
-        }
-        (0..to_u32(deposits.records.len())).for_each(|index| deposits.add_to_indexes(index));
-        Some(deposits)
-    }
-
-    /// Passes the complete deposit state to a callback as bytes. Equal books produce equal bytes.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        if self.is_empty() {
-            return;
-        }
-        sink(&self.to_bytes());
-        self.records.values().for_each(|record| sink(record.as_bytes()));
-        self.steps.iter().for_each(|step| sink(step.as_bytes()));
-        self.value_days.table.iter().for_each(|record| sink(record.as_bytes()));
     }
 }
