@@ -30,12 +30,19 @@ mod writer;
 
 pub use error::{ReadError, ReadErrorKind, WriteError};
 pub use message::{
-    Balance, Body, Entry, Kind, Message, Original, Recall, RecallOutcome, Rejection, Resolution, Return,
-    Statement, Status, StatusCode, StatusRequest, Transfer,
+    Balance, Body, CreditTransfer, IsoKind, IsoMessage, MessageRejection, Original, Recall, RecallOutcome,
+    Resolution, Return, SettlementEntry, SettlementStatement, StatusCode, StatusRequest, TransactionStatus,
 };
 pub(crate) use read::read_versions;
-pub use read::{Limits, read};
+pub use read::{IsoLimits, read};
 pub use reason::Reason;
-pub use values::{Account, Agent, Money, Party, exponent};
+pub use values::{AccountNumber, Agent, CurrencyAmount, Party, exponent};
 pub(crate) use values::{is_bic, is_iban, is_text, is_uetr};
-pub use write::{Format, write};
+pub use write::{WireFormat, write};
+
+// Short names, for use as `iso::Transfer`.
+pub use {
+    AccountNumber as Account, CreditTransfer as Transfer, CurrencyAmount as Money, IsoKind as Kind,
+    IsoLimits as Limits, IsoMessage as Message, MessageRejection as Rejection, SettlementEntry as Entry,
+    SettlementStatement as Statement, TransactionStatus as Status,
+};

@@ -9,7 +9,12 @@ mod file;
 mod profile;
 mod timing;
 
-pub use calendar::Calendar;
+pub use calendar::SchemeCalendar;
 pub use file::ProfileError;
-pub use profile::{AccountFormat, AgentFormat, Outcome, Profile, RejectionFormat, Screening, Statuses};
-pub use timing::{Clock, Cycle, Cycles, Period, RecallRules};
+pub use profile::{
+    AccountFormat, AgentFormat, Profile, RejectionFormat, Screening, SettlementOutcome, Statuses,
+};
+pub use timing::{Cycle, Cycles, RecallPeriod, RecallRules, SchemeClock};
+
+// Short names, for use as `scheme::Outcome`.
+pub use {SchemeClock as Clock, SettlementOutcome as Outcome};

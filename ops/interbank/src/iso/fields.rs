@@ -3,13 +3,13 @@
 use super::error::ReadErrorKind;
 use super::message::Original;
 use super::reason::Reason;
-use super::tree::Node;
-use super::values::{self, Account, Agent, Money, Party};
+use super::tree::ElementRef;
+use super::values::{self, AccountNumber, Agent, CurrencyAmount, Party};
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::Offset;
 
-pub(super) type Result<T> = std::result::Result<T, ReadErrorKind>;
+pub(super) type ReadResult<T> = Result<T, ReadErrorKind>;
 
 /// The maximum length of an identifier.
 pub(super) const ID: usize = 35;
@@ -17,13 +17,13 @@ pub(super) const ID: usize = 35;
 /// The parts of a structured address that identify a place, in the order of an address label.
 const ADDRESS_PARTS: [&str; 6] = ["StrtNm", "BldgNb", "PstCd", "TwnNm", "CtrySubDvsn", "AdrLine"];
 
-impl<'a> Node<'a> {
+impl<'a> ElementRef<'a> {
     pub(super) fn invalid(self, path: &str, problem: &'static str) -> ReadErrorKind {
         ReadErrorKind::Invalid { element: format!("{}/{path}", self.name()), problem }
     }
 
     /// Follows a path on which no element may be repeated, because the value would be ambiguous.
-    pub(super) fn optional(self, path: &'a str) -> Result<Option<Node<'a>>> {
+    pub(super) fn optional(self, path: &'a str) -> ReadResult<Option<ElementRef<'a>>> {
         let mut node = self;
         for name in path.split('/') {
             let mut matches = node.all(name);
@@ -36,11 +36,11 @@ impl<'a> Node<'a> {
         Ok(Some(node))
     }
 
-    pub(super) fn required(self, path: &'a str) -> Result<Node<'a>> {
+    pub(super) fn required(self, path: &'a str) -> ReadResult<ElementRef<'a>> {
         self.need(path, self.optional(path)?)
     }
 
-    pub(super) fn need<T>(self, path: &str, value: Option<T>) -> Result<T> {
+    pub(super) fn need<T>(self, path: &str, value: Option<T>) -> ReadResult<T> {
         value.ok_or_else(|| self.invalid(path, "is missing"))
     }
 
@@ -48,8 +48,8 @@ impl<'a> Node<'a> {
         self,
         path: &'a str,
         problem: &'static str,
-        parse: &dyn Fn(Node<'a>) -> Option<T>,
-    ) -> Result<Option<T>> {
+        parse: &dyn Fn(ElementRef<'a>) -> Option<T>,
+    ) -> ReadResult<Option<T>> {
         self.optional(path)?.map(|node| parse(node).ok_or_else(|| self.invalid(path, problem))).transpose()
     }
 
@@ -58,35 +58,35 @@ impl<'a> Node<'a> {
         path: &'a str,
         problem: &'static str,
         is_valid: &dyn Fn(&str) -> bool,
-    ) -> Result<Option<String>> {
+    ) -> ReadResult<Option<String>> {
         self.value(path, problem, &|node| is_valid(node.content()).then(|| node.content().to_owned()))
     }
 
-    pub(super) fn text(self, path: &'a str, length_max: usize) -> Result<Option<String>> {
+    pub(super) fn text(self, path: &'a str, length_max: usize) -> ReadResult<Option<String>> {
         self.matching(path, "is empty or too long", &|text| values::is_text(text, length_max))
     }
 
-    pub(super) fn id(self, path: &'a str) -> Result<String> {
+    pub(super) fn id(self, path: &'a str) -> ReadResult<String> {
         self.need(path, self.text(path, ID)?)
     }
 
     /// Returns the identifier at the first of the paths that exists.
-    pub(super) fn any_id(self, paths: &[&'a str]) -> Result<Option<String>> {
+    pub(super) fn any_id(self, paths: &[&'a str]) -> ReadResult<Option<String>> {
         paths.iter().find_map(|path| self.text(path, ID).transpose()).transpose()
     }
 
-    pub(super) fn uetr(self, path: &'a str) -> Result<Option<String>> {
+    pub(super) fn uetr(self, path: &'a str) -> ReadResult<Option<String>> {
         self.matching(path, "is not a version 4 UUID", &values::is_uetr)
     }
 
-    pub(super) fn money(self, path: &'a str) -> Result<Option<Money>> {
+    pub(super) fn money(self, path: &'a str) -> ReadResult<Option<CurrencyAmount>> {
         self.value(path, "is not a valid amount in its currency", &|node| {
-            Money::parse(node.content().trim(), node.currency())
+            CurrencyAmount::parse(node.content().trim(), node.currency())
         })
     }
 
     /// Reads a date, ignoring the time or offset that may follow it.
-    pub(super) fn date(self, path: &'a str) -> Result<Option<Date>> {
+    pub(super) fn date(self, path: &'a str) -> ReadResult<Option<Date>> {
         self.value(path, "is not a date", &|node| {
             let (date, rest) = node.content().trim().split_at_checked("2026-01-01".len())?;
             let date: Date = date.parse().ok()?;
@@ -95,19 +95,19 @@ impl<'a> Node<'a> {
     }
 
     /// Reads a choice between a date and a timestamp.
-    pub(super) fn date_choice(self, path: &'a str) -> Result<Option<Date>> {
+    pub(super) fn date_choice(self, path: &'a str) -> ReadResult<Option<Date>> {
         let Some(choice) = self.optional(path)? else { return Ok(None) };
         Ok(choice.date("Dt")?.or(choice.date("DtTm")?))
     }
 
-    pub(super) fn timestamp(self, path: &'a str) -> Result<Option<Timestamp>> {
+    pub(super) fn timestamp(self, path: &'a str) -> ReadResult<Option<Timestamp>> {
         self.value(path, "is not a timestamp", &|node| {
             let text = node.content().trim();
             text.parse().ok().or_else(|| Offset::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok())
         })
     }
 
-    pub(super) fn is_credit(self) -> Result<Option<bool>> {
+    pub(super) fn is_credit(self) -> ReadResult<Option<bool>> {
         self.value("CdtDbtInd", "is neither CRDT nor DBIT", &|node| match node.content() {
             "CRDT" => Some(true),
             "DBIT" => Some(false),
@@ -115,7 +115,7 @@ impl<'a> Node<'a> {
         })
     }
 
-    pub(super) fn agent(self, path: &'a str) -> Result<Agent> {
+    pub(super) fn agent(self, path: &'a str) -> ReadResult<Agent> {
         let Some(agent) = self.optional(path)? else { return Ok(Agent::Unknown) };
         if let Some(bic) = agent.matching("FinInstnId/BICFI", "is not a BIC", &values::is_bic)? {
             return Ok(Agent::Bic(bic));
@@ -126,14 +126,14 @@ impl<'a> Node<'a> {
             .map_or(Agent::Unknown, |id| Agent::Member { system, id }))
     }
 
-    pub(super) fn account(self, path: &'a str) -> Result<Option<Account>> {
+    pub(super) fn account(self, path: &'a str) -> ReadResult<Option<AccountNumber>> {
         let Some(account) = self.optional(path)? else { return Ok(None) };
         let iban = account.matching("Id/IBAN", "is not an IBAN", &values::has_iban_form)?;
-        Ok(iban.map(Account::Iban).or(account.text("Id/Othr/Id", 34)?.map(Account::Other)))
+        Ok(iban.map(AccountNumber::Iban).or(account.text("Id/Othr/Id", 34)?.map(AccountNumber::Other)))
     }
 
     /// Reads a party from the three elements that describe it.
-    pub(super) fn party(self, [party, account, agent]: [&'a str; 3]) -> Result<Party> {
+    pub(super) fn party(self, [party, account, agent]: [&'a str; 3]) -> ReadResult<Party> {
         let party = self.required(party)?;
         self.required(agent)?;
         let address = party.find("PstlAdr");
@@ -150,12 +150,13 @@ impl<'a> Node<'a> {
 
     /// Joins the text of the children with the given name.
     pub(super) fn lines(self, name: &'a str) -> Option<String> {
-        let lines: Vec<&str> = self.all(name).map(Node::content).filter(|line| !line.is_empty()).collect();
+        let lines: Vec<&str> =
+            self.all(name).map(ElementRef::content).filter(|line| !line.is_empty()).collect();
         (!lines.is_empty()).then(|| lines.join(" "))
     }
 
     /// Reads the first reason that has a code.
-    pub(super) fn reason(self, name: &'a str) -> Result<Option<Reason>> {
+    pub(super) fn reason(self, name: &'a str) -> ReadResult<Option<Reason>> {
         for reason in self.all(name) {
             if let Some(code) = reason.any_id(&["Rsn/Cd", "Rsn/Prtry"])? {
                 return Ok(Some(Reason { code, text: reason.lines("AddtlInf") }));
@@ -165,7 +166,7 @@ impl<'a> Node<'a> {
     }
 
     /// Reads a reference to a whole message.
-    pub(super) fn original_group(self) -> Result<Original> {
+    pub(super) fn original_group(self) -> ReadResult<Original> {
         Ok(Original {
             message_id: self.id("OrgnlMsgId")?,
             message_name: self.id("OrgnlMsgNmId")?,
@@ -174,8 +175,8 @@ impl<'a> Node<'a> {
     }
 
     /// Reads a reference to a transaction. `group` names its message unless the transaction does so itself.
-    pub(super) fn original(self, group: Option<Node<'a>>) -> Result<Original> {
-        let group = self.optional("OrgnlGrpInf")?.or(group).map(Node::original_group).transpose()?;
+    pub(super) fn original(self, group: Option<ElementRef<'a>>) -> ReadResult<Original> {
+        let group = self.optional("OrgnlGrpInf")?.or(group).map(ElementRef::original_group).transpose()?;
         let instruction_id = self.text("OrgnlInstrId", ID)?;
         let end_to_end_id = self.text("OrgnlEndToEndId", ID)?;
         let uetr = self.uetr("OrgnlUETR")?;

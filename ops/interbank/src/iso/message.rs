@@ -1,13 +1,13 @@
 //! The content of each message type. Identifiers have 1 to 35 characters unless stated otherwise.
 
 use super::reason::Reason;
-use super::values::{Agent, Money, Party};
+use super::values::{Agent, CurrencyAmount, Party};
 use jiff::Timestamp;
 use jiff::civil::Date;
 
 /// A message of any supported type.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Message {
+pub struct IsoMessage {
     /// The sender's id for the message.
     pub id: String,
     /// The creation time. It is written in milliseconds.
@@ -24,9 +24,9 @@ pub struct Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// pacs.008.
-    Transfers(Vec<Transfer>),
+    Transfers(Vec<CreditTransfer>),
     /// pacs.002.
-    Statuses(Vec<Status>),
+    Statuses(Vec<TransactionStatus>),
     /// pacs.004.
     Returns(Vec<Return>),
     /// pacs.028.
@@ -36,33 +36,33 @@ pub enum Body {
     /// camt.029.
     Resolutions(Vec<Resolution>),
     /// camt.053.
-    Statements(Vec<Statement>),
+    Statements(Vec<SettlementStatement>),
     /// camt.054, which has no balances.
-    Notifications(Vec<Statement>),
+    Notifications(Vec<SettlementStatement>),
     /// admi.002.
-    Rejection(Rejection),
+    Rejection(MessageRejection),
 }
 
 impl Body {
     /// Returns the message type.
-    pub fn kind(&self) -> Kind {
+    pub fn kind(&self) -> IsoKind {
         match self {
-            Self::Transfers(_) => Kind::Transfer,
-            Self::Statuses(_) => Kind::Status,
-            Self::Returns(_) => Kind::Return,
-            Self::StatusRequests(_) => Kind::StatusRequest,
-            Self::Recalls(_) => Kind::Recall,
-            Self::Resolutions(_) => Kind::Resolution,
-            Self::Statements(_) => Kind::Statement,
-            Self::Notifications(_) => Kind::Notification,
-            Self::Rejection(_) => Kind::Rejection,
+            Self::Transfers(_) => IsoKind::Transfer,
+            Self::Statuses(_) => IsoKind::Status,
+            Self::Returns(_) => IsoKind::Return,
+            Self::StatusRequests(_) => IsoKind::StatusRequest,
+            Self::Recalls(_) => IsoKind::Recall,
+            Self::Resolutions(_) => IsoKind::Resolution,
+            Self::Statements(_) => IsoKind::Statement,
+            Self::Notifications(_) => IsoKind::Notification,
+            Self::Rejection(_) => IsoKind::Rejection,
         }
     }
 }
 
 /// A message type, without its version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Kind {
+pub enum IsoKind {
     /// pacs.008.
     Transfer,
     /// pacs.002.
@@ -83,7 +83,7 @@ pub enum Kind {
     Rejection,
 }
 
-impl Kind {
+impl IsoKind {
     /// All message types.
     pub const ALL: [Self; 9] = [
         Self::Transfer,
@@ -140,7 +140,7 @@ impl Kind {
 
 /// A credit transfer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Transfer {
+pub struct CreditTransfer {
     /// The id between the sender and the receiver of this message.
     pub instruction_id: Option<String>,
     /// The debtor's id for the payment.
@@ -151,7 +151,7 @@ pub struct Transfer {
     /// The unique end-to-end transaction reference, a version 4 UUID.
     pub uetr: Option<String>,
     /// The amount settled between the banks.
-    pub amount: Money,
+    pub amount: CurrencyAmount,
     /// The settlement date.
     pub settlement_date: Option<Date>,
     /// The time at which the debtor's bank accepted the order. An instant scheme's timeouts start here.
@@ -175,16 +175,16 @@ pub struct Original {
     pub message_id: String,
     /// The name of the earlier message, such as `pacs.008.001.08`. Empty if the sender omitted it.
     pub message_name: String,
-    /// See [`Transfer::instruction_id`].
+    /// See [`CreditTransfer::instruction_id`].
     pub instruction_id: Option<String>,
-    /// See [`Transfer::end_to_end_id`].
+    /// See [`CreditTransfer::end_to_end_id`].
     pub end_to_end_id: Option<String>,
-    /// A [`Transfer::transaction_id`] or [`Return::id`]. `None` refers to the whole message.
+    /// A [`CreditTransfer::transaction_id`] or [`Return::id`]. `None` refers to the whole message.
     pub transaction_id: Option<String>,
-    /// See [`Transfer::uetr`].
+    /// See [`CreditTransfer::uetr`].
     pub uetr: Option<String>,
     /// The original amount.
-    pub amount: Option<Money>,
+    pub amount: Option<CurrencyAmount>,
     /// The original settlement date.
     pub settlement_date: Option<Date>,
     /// The bank that assigned the transaction id.
@@ -193,7 +193,7 @@ pub struct Original {
 
 impl Original {
     /// Returns a reference to a transfer in the given message.
-    pub fn of(message_id: &str, message_name: &str, transfer: &Transfer) -> Self {
+    pub fn of(message_id: &str, message_name: &str, transfer: &CreditTransfer) -> Self {
         Self {
             message_id: message_id.to_owned(),
             message_name: message_name.to_owned(),
@@ -269,7 +269,7 @@ impl StatusCode {
 
 /// The status of a transfer, a return or a whole message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Status {
+pub struct TransactionStatus {
     /// The subject of the status.
     pub original: Original,
     /// The status.
@@ -288,7 +288,7 @@ pub struct Return {
     /// The returned transfer.
     pub original: Original,
     /// The returned amount, which may be less than the original one.
-    pub amount: Money,
+    pub amount: CurrencyAmount,
     /// The settlement date of the return.
     pub settlement_date: Option<Date>,
     /// The reason.
@@ -343,7 +343,7 @@ pub enum RecallOutcome {
 
 /// A statement or notification for the bank's settlement account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Statement {
+pub struct SettlementStatement {
     /// The statement's id.
     pub id: String,
     /// The account number, up to 34 characters.
@@ -353,14 +353,14 @@ pub struct Statement {
     /// The booked balance after the entries.
     pub closing: Option<Balance>,
     /// One entry for each transaction.
-    pub entries: Vec<Entry>,
+    pub entries: Vec<SettlementEntry>,
 }
 
 /// A balance in a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Balance {
     /// The absolute amount.
-    pub amount: Money,
+    pub amount: CurrencyAmount,
     /// Whether the balance is in the bank's favour.
     pub is_credit: bool,
     /// The date of the balance.
@@ -369,9 +369,9 @@ pub struct Balance {
 
 /// One transaction in a statement. The reader splits a batch entry if its details add up to its amount.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Entry {
+pub struct SettlementEntry {
     /// The absolute amount.
-    pub amount: Money,
+    pub amount: CurrencyAmount,
     /// Whether the entry increases the bank's position.
     pub is_credit: bool,
     /// Whether the entry is booked, as opposed to pending or informational.
@@ -382,16 +382,16 @@ pub struct Entry {
     pub message_id: Option<String>,
     /// The name of that message.
     pub message_name: Option<String>,
-    /// See [`Transfer::end_to_end_id`].
+    /// See [`CreditTransfer::end_to_end_id`].
     pub end_to_end_id: Option<String>,
-    /// A [`Transfer::transaction_id`] or [`Return::id`].
+    /// A [`CreditTransfer::transaction_id`] or [`Return::id`].
     pub transaction_id: Option<String>,
 }
 
 /// The rejection of a message that could not be read. It does not tell the outcome of any payment, because
 /// another copy of the message may have arrived intact.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rejection {
+pub struct MessageRejection {
     /// The id of the rejected message, or another reference if the id was unreadable.
     pub reference: String,
     /// The reason.

@@ -1,14 +1,14 @@
-//! Finds the message in a document or envelope, and converts it to a [`Message`].
+//! Finds the message in a document or envelope, and converts it to a [`IsoMessage`].
 
 use super::error::{ReadError, ReadErrorKind};
-use super::fields::{ID, Result, substitute_id};
+use super::fields::{ID, ReadResult, substitute_id};
 use super::message::{
-    Balance, Body, Entry, Kind, Message, Recall, RecallOutcome, Rejection, Resolution, Return, Statement,
-    Status, StatusCode, StatusRequest, Transfer,
+    Balance, Body, CreditTransfer, IsoKind, IsoMessage, MessageRejection, Recall, RecallOutcome, Resolution,
+    Return, SettlementEntry, SettlementStatement, StatusCode, StatusRequest, TransactionStatus,
 };
 use super::reason::{self, Reason};
-use super::tree::{Node, Tree};
-use super::values::{self, Agent, Money};
+use super::tree::{ElementRef, Tree};
+use super::values::{self, Agent, CurrencyAmount};
 use jiff::Timestamp;
 use serde::Deserialize;
 
@@ -20,14 +20,14 @@ const NAMESPACE_PREFIX: &str = "urn:iso:std:iso:20022:tech:xsd:";
 /// Size limits for received messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Limits {
+pub struct IsoLimits {
     /// The maximum size of a message, including statements.
     pub message_bytes_max: usize,
     /// The maximum number of transfers or returns in a message.
     pub transactions_max: usize,
 }
 
-impl Default for Limits {
+impl Default for IsoLimits {
     fn default() -> Self {
         Self { message_bytes_max: 32 << 20, transactions_max: 10_000 }
     }
@@ -35,22 +35,22 @@ impl Default for Limits {
 
 /// Reads a message in any supported version. It may be a bare `Document`, or be wrapped in any envelope with or
 /// without a business application header.
-pub fn read(bytes: &[u8], limits: &Limits) -> std::result::Result<Message, ReadError> {
+pub fn read(bytes: &[u8], limits: &IsoLimits) -> Result<IsoMessage, ReadError> {
     read_versions(bytes, limits, &|kind, name| kind.versions().contains(&name))
 }
 
 /// Reads a message whose type and full name satisfy `is_supported`.
 pub(crate) fn read_versions(
     bytes: &[u8],
-    limits: &Limits,
-    is_supported: &dyn Fn(Kind, &str) -> bool,
-) -> std::result::Result<Message, ReadError> {
+    limits: &IsoLimits,
+    is_supported: &dyn Fn(IsoKind, &str) -> bool,
+) -> Result<IsoMessage, ReadError> {
     let limit = limits.message_bytes_max.min(i32::MAX as usize);
     let is_oversized = bytes.len() > limit;
     let bytes = if is_oversized { bytes.get(..PREFIX_BYTES).unwrap_or(bytes) } else { bytes };
     let (tree, parsed) = Tree::parse(bytes);
     let parts = tree.outermost(|name| name == "AppHdr" || kind_of_root(name).is_some());
-    let (headers, roots): (Vec<Node<'_>>, Vec<Node<'_>>) =
+    let (headers, roots): (Vec<ElementRef<'_>>, Vec<ElementRef<'_>>) =
         parts.into_iter().partition(|part| part.name() == "AppHdr");
     let header = headers.first().copied();
     let root = roots.first().copied().or_else(|| tree.outermost(|name| name == "Document").first().copied());
@@ -79,30 +79,35 @@ pub(crate) fn read_versions(
     })
 }
 
-fn kind_of_root(name: &str) -> Option<Kind> {
-    Kind::ALL.into_iter().find(|kind| kind.root() == name)
+fn kind_of_root(name: &str) -> Option<IsoKind> {
+    IsoKind::ALL.into_iter().find(|kind| kind.root() == name)
 }
 
-fn message(kind: Kind, root: Node<'_>, header: Option<Node<'_>>, limits: &Limits) -> Result<Message> {
+fn message(
+    kind: IsoKind,
+    root: ElementRef<'_>,
+    header: Option<ElementRef<'_>>,
+    limits: &IsoLimits,
+) -> ReadResult<IsoMessage> {
     let (id, created, mut from, mut to) = match kind {
-        Kind::Rejection => {
+        IsoKind::Rejection => {
             let id = header.and_then(|header| header.id("BizMsgIdr").ok());
             let created = root.timestamp("Rsn/RjctnDtTm")?.unwrap_or(Timestamp::UNIX_EPOCH);
             (id.unwrap_or(root.id("RltdRef/Ref")?), created, Agent::Unknown, Agent::Unknown)
         }
-        Kind::Recall | Kind::Resolution => {
+        IsoKind::Recall | IsoKind::Resolution => {
             let case = root.required("Assgnmt")?;
             case.required("Assgnr")?;
             case.required("Assgne")?;
             let created = case.need("CreDtTm", case.timestamp("CreDtTm")?)?;
             (case.id("Id")?, created, case.agent("Assgnr/Agt")?, case.agent("Assgne/Agt")?)
         }
-        Kind::Transfer
-        | Kind::Status
-        | Kind::Return
-        | Kind::StatusRequest
-        | Kind::Statement
-        | Kind::Notification => {
+        IsoKind::Transfer
+        | IsoKind::Status
+        | IsoKind::Return
+        | IsoKind::StatusRequest
+        | IsoKind::Statement
+        | IsoKind::Notification => {
             let group = root.required("GrpHdr")?;
             let first = ["CdtTrfTxInf", "TxInfAndSts", "TxInf"].into_iter().find_map(|name| root.find(name));
             let agents =
@@ -121,25 +126,29 @@ fn message(kind: Kind, root: Node<'_>, header: Option<Node<'_>>, limits: &Limits
         }
     }
     let body = match kind {
-        Kind::Transfer => Body::Transfers(transfers(root, limits)?),
-        Kind::Status => Body::Statuses(statuses(root)?),
-        Kind::Return => Body::Returns(returns(root, &id, limits)?),
-        Kind::StatusRequest => Body::StatusRequests(status_requests(root, &id)?),
-        Kind::Recall => Body::Recalls(recalls(root, &id)?),
-        Kind::Resolution => Body::Resolutions(resolutions(root, &id)?),
-        Kind::Statement => Body::Statements(statements(root, "Stmt")?),
-        Kind::Notification => Body::Notifications(statements(root, "Ntfctn")?),
-        Kind::Rejection => Body::Rejection(Rejection {
+        IsoKind::Transfer => Body::Transfers(transfers(root, limits)?),
+        IsoKind::Status => Body::Statuses(statuses(root)?),
+        IsoKind::Return => Body::Returns(returns(root, &id, limits)?),
+        IsoKind::StatusRequest => Body::StatusRequests(status_requests(root, &id)?),
+        IsoKind::Recall => Body::Recalls(recalls(root, &id)?),
+        IsoKind::Resolution => Body::Resolutions(resolutions(root, &id)?),
+        IsoKind::Statement => Body::Statements(statements(root, "Stmt")?),
+        IsoKind::Notification => Body::Notifications(statements(root, "Ntfctn")?),
+        IsoKind::Rejection => Body::Rejection(MessageRejection {
             reference: root.id("RltdRef/Ref")?,
             reason: Reason { code: root.id("Rsn/RjctgPtyRsn")?, text: root.text("Rsn/RsnDesc", 350)? },
         }),
     };
-    Ok(Message { id, created, from, to, body })
+    Ok(IsoMessage { id, created, from, to, body })
 }
 
 /// Returns the transactions of a message that moves money, after checking their number.
-fn transactions<'a>(root: Node<'a>, name: &'a str, limits: &Limits) -> Result<Vec<Node<'a>>> {
-    let nodes: Vec<Node<'a>> = root.all(name).collect();
+fn transactions<'a>(
+    root: ElementRef<'a>,
+    name: &'a str,
+    limits: &IsoLimits,
+) -> ReadResult<Vec<ElementRef<'a>>> {
+    let nodes: Vec<ElementRef<'a>> = root.all(name).collect();
     if nodes.len() > limits.transactions_max {
         return Err(ReadErrorKind::TooLarge { limit: limits.transactions_max, unit: "transactions" });
     }
@@ -150,14 +159,14 @@ fn transactions<'a>(root: Node<'a>, name: &'a str, limits: &Limits) -> Result<Ve
     Ok(nodes)
 }
 
-fn check_total<'a>(root: Node<'a>, path: &'a str, amounts: &[&Money]) -> Result<()> {
+fn check_total<'a>(root: ElementRef<'a>, path: &'a str, amounts: &[&CurrencyAmount]) -> ReadResult<()> {
     let Some(total) = root.money(path)? else { return Ok(()) };
     let is_equal = amounts.iter().all(|amount| amount.currency == total.currency)
         && amounts.iter().map(|amount| amount.minor).sum::<u128>() == total.minor;
     if is_equal { Ok(()) } else { Err(root.invalid(path, "is not the sum of the transactions")) }
 }
 
-fn transfers(root: Node<'_>, limits: &Limits) -> Result<Vec<Transfer>> {
+fn transfers(root: ElementRef<'_>, limits: &IsoLimits) -> ReadResult<Vec<CreditTransfer>> {
     let date = root.date("GrpHdr/IntrBkSttlmDt")?;
     let mut transfers = Vec::new();
     for node in transactions(root, "CdtTrfTxInf", limits)? {
@@ -169,7 +178,7 @@ fn transfers(root: Node<'_>, limits: &Limits) -> Result<Vec<Transfer>> {
             .or_else(|| substitute_id(uetr.as_deref(), instruction_id.as_deref(), Some(&end_to_end_id)));
         let remittance = node.optional("RmtInf")?;
         let mut structured = remittance.into_iter().flat_map(|remittance| remittance.all("Strd"));
-        transfers.push(Transfer {
+        transfers.push(CreditTransfer {
             transaction_id: ids.need("TxId", transaction_id)?,
             instruction_id,
             end_to_end_id,
@@ -186,12 +195,12 @@ fn transfers(root: Node<'_>, limits: &Limits) -> Result<Vec<Transfer>> {
                 .transpose()?,
         });
     }
-    let amounts: Vec<&Money> = transfers.iter().map(|transfer| &transfer.amount).collect();
+    let amounts: Vec<&CurrencyAmount> = transfers.iter().map(|transfer| &transfer.amount).collect();
     check_total(root, "GrpHdr/TtlIntrBkSttlmAmt", &amounts)?;
     Ok(transfers)
 }
 
-fn returns(root: Node<'_>, message_id: &str, limits: &Limits) -> Result<Vec<Return>> {
+fn returns(root: ElementRef<'_>, message_id: &str, limits: &IsoLimits) -> ReadResult<Vec<Return>> {
     let (group, date) = (root.optional("OrgnlGrpInf")?, root.date("GrpHdr/IntrBkSttlmDt")?);
     let group_reason = group.map_or(Ok(None), |group| group.reason("RtrRsnInf"))?;
     let nodes = transactions(root, "TxInf", limits)?;
@@ -207,20 +216,20 @@ fn returns(root: Node<'_>, message_id: &str, limits: &Limits) -> Result<Vec<Retu
             reason: reason.unwrap_or_else(|| Reason::new(reason::NOT_SPECIFIED)),
         });
     }
-    let amounts: Vec<&Money> = returns.iter().map(|item| &item.amount).collect();
+    let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
     check_total(root, "GrpHdr/TtlRtrdIntrBkSttlmAmt", &amounts)?;
     Ok(returns)
 }
 
 /// Returns the only element of a list.
-fn sole<'a>(nodes: &[Node<'a>]) -> Option<Node<'a>> {
+fn sole<'a>(nodes: &[ElementRef<'a>]) -> Option<ElementRef<'a>> {
     nodes.first().copied().filter(|_| nodes.len() == 1)
 }
 
 /// Reads the status of each transaction, and of each group that lists no transactions. A transaction without a
 /// status or reason of its own has its group's, as in SEPA's confirmations.
-fn statuses(root: Node<'_>) -> Result<Vec<Status>> {
-    let groups: Vec<Node<'_>> = root.all("OrgnlGrpInfAndSts").collect();
+fn statuses(root: ElementRef<'_>) -> ReadResult<Vec<TransactionStatus>> {
+    let groups: Vec<ElementRef<'_>> = root.all("OrgnlGrpInfAndSts").collect();
     let mut group_statuses = Vec::new();
     let mut by_id = std::collections::HashMap::new();
     for (index, group) in groups.iter().enumerate() {
@@ -228,7 +237,8 @@ fn statuses(root: Node<'_>) -> Result<Vec<Status>> {
         by_id.insert(original.message_id.clone(), index);
         group_statuses.push(group.text("GrpSts", 4)?.map(|code| (original, code)));
     }
-    let group_reasons = groups.iter().map(|group| group.reason("StsRsnInf")).collect::<Result<Vec<_>>>()?;
+    let group_reasons =
+        groups.iter().map(|group| group.reason("StsRsnInf")).collect::<ReadResult<Vec<_>>>()?;
     let mut is_listed = vec![false; groups.len()];
     let mut statuses = Vec::new();
     for node in root.all("TxInfAndSts") {
@@ -242,7 +252,7 @@ fn statuses(root: Node<'_>) -> Result<Vec<Status>> {
             }
         }
         let code = StatusCode::parse(&node.need("TxSts", code)?);
-        statuses.push(Status {
+        statuses.push(TransactionStatus {
             original,
             code,
             reason,
@@ -251,14 +261,19 @@ fn statuses(root: Node<'_>) -> Result<Vec<Status>> {
     }
     for ((status, reason), is_listed) in group_statuses.into_iter().zip(group_reasons).zip(is_listed) {
         if let Some((original, code)) = status.filter(|_| !is_listed) {
-            statuses.push(Status { original, code: StatusCode::parse(&code), reason, settlement_date: None });
+            statuses.push(TransactionStatus {
+                original,
+                code: StatusCode::parse(&code),
+                reason,
+                settlement_date: None,
+            });
         }
     }
     Ok(statuses)
 }
 
-fn status_requests(root: Node<'_>, message_id: &str) -> Result<Vec<StatusRequest>> {
-    let groups: Vec<Node<'_>> = root.all("OrgnlGrpInf").collect();
+fn status_requests(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<StatusRequest>> {
+    let groups: Vec<ElementRef<'_>> = root.all("OrgnlGrpInf").collect();
     let mut requests = Vec::new();
     for node in root.all("TxInf") {
         let id = node.text("StsReqId", ID)?.unwrap_or_else(|| message_id.to_owned());
@@ -272,7 +287,7 @@ fn status_requests(root: Node<'_>, message_id: &str) -> Result<Vec<StatusRequest
     Ok(requests)
 }
 
-fn recalls(root: Node<'_>, message_id: &str) -> Result<Vec<Recall>> {
+fn recalls(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Recall>> {
     let case = root.text("Case/Id", ID)?.unwrap_or_else(|| message_id.to_owned());
     let mut recalls = Vec::new();
     for underlying in root.all("Undrlyg") {
@@ -292,7 +307,7 @@ fn recalls(root: Node<'_>, message_id: &str) -> Result<Vec<Recall>> {
     Ok(recalls)
 }
 
-fn resolutions(root: Node<'_>, message_id: &str) -> Result<Vec<Resolution>> {
+fn resolutions(root: ElementRef<'_>, message_id: &str) -> ReadResult<Vec<Resolution>> {
     let overall = root.required("Sts")?.text("Conf", 4)?;
     let case = root.text("RslvdCase/Id", ID)?;
     let mut resolutions = Vec::new();
@@ -319,14 +334,14 @@ fn resolutions(root: Node<'_>, message_id: &str) -> Result<Vec<Resolution>> {
     Ok(resolutions)
 }
 
-fn statements<'a>(root: Node<'a>, name: &'a str) -> Result<Vec<Statement>> {
+fn statements<'a>(root: ElementRef<'a>, name: &'a str) -> ReadResult<Vec<SettlementStatement>> {
     let mut statements = Vec::new();
     for node in root.all(name) {
         let mut entries = Vec::new();
         for entry in node.all("Ntry") {
             entries.append(&mut split_entry(entry)?);
         }
-        statements.push(Statement {
+        statements.push(SettlementStatement {
             id: node.id("Id")?,
             account: node.need("Acct", node.account("Acct")?)?.id().to_owned(),
             opening: balance(node, &["OPBD", "PRCD"])?,
@@ -338,9 +353,10 @@ fn statements<'a>(root: Node<'a>, name: &'a str) -> Result<Vec<Statement>> {
     Ok(statements)
 }
 
-fn balance(statement: Node<'_>, codes: &[&str]) -> Result<Option<Balance>> {
-    let has_code =
-        |node: &Node<'_>| node.find("Tp/CdOrPrtry/Cd").is_some_and(|code| codes.contains(&code.content()));
+fn balance(statement: ElementRef<'_>, codes: &[&str]) -> ReadResult<Option<Balance>> {
+    let has_code = |node: &ElementRef<'_>| {
+        node.find("Tp/CdOrPrtry/Cd").is_some_and(|code| codes.contains(&code.content()))
+    };
     let Some(node) = statement.all("Bal").find(has_code) else { return Ok(None) };
     Ok(Some(Balance {
         amount: node.need("Amt", node.money("Amt")?)?,
@@ -351,22 +367,23 @@ fn balance(statement: Node<'_>, codes: &[&str]) -> Result<Option<Balance>> {
 
 /// Returns one entry for each transaction. If the details do not add up to the booked amount, the entry is
 /// returned whole and without references, so that reconciliation reports it.
-fn split_entry(node: Node<'_>) -> Result<Vec<Entry>> {
-    let whole = Entry {
+fn split_entry(node: ElementRef<'_>) -> ReadResult<Vec<SettlementEntry>> {
+    let whole = SettlementEntry {
         amount: node.need("Amt", node.money("Amt")?)?,
         is_credit: node.need("CdtDbtInd", node.is_credit()?)?,
         is_booked: node.required("Sts")?.text("Cd", 4)?.is_some_and(|code| code == "BOOK"),
         booking_date: node.date_choice("BookgDt")?,
         message_id: node.text("AddtlInfInd/MsgId", ID)?,
         message_name: node.text("AddtlInfInd/MsgNmId", ID)?,
-        ..Entry::default()
+        ..SettlementEntry::default()
     };
-    let details: Vec<Node<'_>> = node.all("NtryDtls").flat_map(|details| details.all("TxDtls")).collect();
+    let details: Vec<ElementRef<'_>> =
+        node.all("NtryDtls").flat_map(|details| details.all("TxDtls")).collect();
     let mut parts = Vec::new();
     for detail in &details {
         let (uetr, instruction) = (detail.uetr("Refs/UETR")?, detail.text("Refs/InstrId", ID)?);
         let end_to_end_id = detail.text("Refs/EndToEndId", ID)?;
-        let mut part = Entry {
+        let mut part = SettlementEntry {
             message_id: detail.text("Refs/MsgId", ID)?.or_else(|| whole.message_id.clone()),
             transaction_id: detail
                 .text("Refs/TxId", ID)?

@@ -6,18 +6,18 @@ use fen_payments::reason::FileError;
 
 /// A range of [`Tree::buffer`].
 #[derive(Clone, Copy, Default)]
-struct Span {
+struct BufferRange {
     start: u32,
     end: u32,
 }
 
 struct Element {
-    name: Span,
-    prefix: Span,
-    text: Span,
-    currency: Span,
+    name: BufferRange,
+    prefix: BufferRange,
+    text: BufferRange,
+    currency: BufferRange,
     /// The default namespace in scope.
-    namespace: Span,
+    namespace: BufferRange,
     /// The index after the last descendant. It is `u32::MAX` while the element is open.
     end: u32,
 }
@@ -59,7 +59,7 @@ impl Tree {
                     let element = Element {
                         name: self.store(name),
                         prefix: self.store(prefix),
-                        text: Span::default(),
+                        text: BufferRange::default(),
                         currency: self.store(xml.attribute("Ccy").unwrap_or_default()),
                         namespace: declared.or(inherited).unwrap_or_default(),
                         end: u32::MAX,
@@ -79,22 +79,22 @@ impl Tree {
         }
     }
 
-    fn store(&mut self, text: &str) -> Span {
+    fn store(&mut self, text: &str) -> BufferRange {
         let start = offset(self.buffer.len());
         self.buffer.push_str(text);
-        Span { start, end: offset(self.buffer.len()) }
+        BufferRange { start, end: offset(self.buffer.len()) }
     }
 
-    fn get(&self, span: Span) -> &str {
+    fn get(&self, span: BufferRange) -> &str {
         self.buffer.get(span.start as usize..span.end as usize).unwrap_or_default()
     }
 
     /// Returns the outermost elements whose names satisfy the predicate, in document order.
-    pub(super) fn outermost(&self, is_wanted: fn(&str) -> bool) -> Vec<Node<'_>> {
+    pub(super) fn outermost(&self, is_wanted: fn(&str) -> bool) -> Vec<ElementRef<'_>> {
         let (mut found, mut index) = (Vec::new(), 0);
         while let Some(element) = self.elements.get(index) {
             if is_wanted(self.get(element.name)) {
-                found.push(Node { tree: self, index });
+                found.push(ElementRef { tree: self, index });
                 index = element.end as usize;
             } else {
                 index += 1;
@@ -106,12 +106,12 @@ impl Tree {
 
 /// An element of a [`Tree`].
 #[derive(Clone, Copy)]
-pub(super) struct Node<'a> {
+pub(super) struct ElementRef<'a> {
     tree: &'a Tree,
     index: usize,
 }
 
-impl<'a> Node<'a> {
+impl<'a> ElementRef<'a> {
     fn element(self) -> &'a Element {
         &self.tree.elements[self.index]
     }
@@ -132,16 +132,16 @@ impl<'a> Node<'a> {
     }
 
     /// Returns the children with the given name.
-    pub(super) fn all(self, name: &'a str) -> impl Iterator<Item = Node<'a>> {
+    pub(super) fn all(self, name: &'a str) -> impl Iterator<Item = ElementRef<'a>> {
         let tree = self.tree;
         let end = tree.elements.len().min(self.element().end as usize);
-        let at = move |index: usize| (index < end).then_some(Node { tree, index });
+        let at = move |index: usize| (index < end).then_some(ElementRef { tree, index });
         std::iter::successors(at(self.index + 1), move |child| at(child.element().end as usize))
             .filter(move |child| child.name() == name)
     }
 
     /// Follows a path such as `PmtId/TxId`, taking the first match at each step.
-    pub(super) fn find(self, path: &'a str) -> Option<Node<'a>> {
+    pub(super) fn find(self, path: &'a str) -> Option<ElementRef<'a>> {
         path.split('/').try_fold(self, |node, name| node.all(name).next())
     }
 

@@ -13,14 +13,14 @@ pub fn exponent(currency: &str) -> u8 {
 
 /// An exact amount.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Money {
+pub struct CurrencyAmount {
     /// The amount in the currency's minor unit. See [`exponent`].
     pub minor: u128,
     /// The ISO 4217 code.
     pub currency: String,
 }
 
-impl Money {
+impl CurrencyAmount {
     /// Parses a decimal such as `12.30`. Returns `None` if it is negative, has more than 18 digits or is not a
     /// whole number of minor units.
     pub fn parse(decimal: &str, currency: &str) -> Option<Self> {
@@ -48,7 +48,7 @@ impl Money {
     }
 }
 
-impl fmt::Display for Money {
+impl fmt::Display for CurrencyAmount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.decimal(), self.currency)
     }
@@ -83,14 +83,14 @@ impl Agent {
 
 /// An account number.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Account {
+pub enum AccountNumber {
     /// An IBAN. In a received message its check digits may be wrong.
     Iban(String),
     /// Any other number.
     Other(String),
 }
 
-impl Account {
+impl AccountNumber {
     /// Returns an IBAN in its electronic form if the text is one, and otherwise the text unchanged.
     pub fn parse(text: &str) -> Self {
         let compact = text.replace(' ', "").to_ascii_uppercase();
@@ -111,7 +111,7 @@ pub struct Party {
     /// The name, up to 140 characters.
     pub name: Option<String>,
     /// The account.
-    pub account: Option<Account>,
+    pub account: Option<AccountNumber>,
     /// The bank that holds the account.
     pub agent: Agent,
     /// The ISO 3166 country code of the address.

@@ -1,18 +1,18 @@
-//! Converts a [`Message`] to XML. Elements are written in the order of the schemas.
+//! Converts a [`IsoMessage`] to XML. Elements are written in the order of the schemas.
 
 use super::error::WriteError;
 use super::message::{
-    Body, Entry, Kind, Message, Original, Recall, RecallOutcome, Resolution, Return, Statement, Status,
-    StatusRequest, Transfer,
+    Body, CreditTransfer, IsoKind, IsoMessage, Original, Recall, RecallOutcome, Resolution, Return,
+    SettlementEntry, SettlementStatement, StatusRequest, TransactionStatus,
 };
-use super::values::{self, Account, Money, Party};
-use super::writer::{ID, Writer};
+use super::values::{self, AccountNumber, CurrencyAmount, Party};
+use super::writer::{ElementWriter, ID};
 use serde::Deserialize;
 
 /// A scheme's choices among the options of the standard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Format {
+pub struct WireFormat {
     /// Message versions, such as `pacs.004.001.10`. A type that is not listed has its oldest supported version.
     pub versions: Vec<String>,
     /// Whether the document is wrapped in an `Envelope`, after a business application header (head.001.001.02).
@@ -25,9 +25,9 @@ pub struct Format {
     pub local_instrument: Option<String>,
 }
 
-impl Format {
+impl WireFormat {
     /// Returns the full name of a message type, such as `pacs.008.001.08`.
-    pub fn message_name(&self, kind: Kind) -> &'static str {
+    pub fn message_name(&self, kind: IsoKind) -> &'static str {
         let supported = kind.versions();
         supported
             .iter()
@@ -37,9 +37,9 @@ impl Format {
 }
 
 /// Writes a message in UTF-8. The same message always gives the same bytes.
-pub fn write(message: &Message, format: &Format) -> Result<Vec<u8>, WriteError> {
+pub fn write(message: &IsoMessage, format: &WireFormat) -> Result<Vec<u8>, WriteError> {
     let kind = message.body.kind();
-    let mut xml = Writer::new();
+    let mut xml = ElementWriter::new();
     if format.header {
         xml.open("Envelope");
         xml.open_in("AppHdr", "head.001.001.02");
@@ -52,7 +52,7 @@ pub fn write(message: &Message, format: &Format) -> Result<Vec<u8>, WriteError> 
     }
     xml.open_in("Document", format.message_name(kind));
     xml.open(kind.root());
-    let mut document = Document { xml, message, format };
+    let mut document = DocumentWriter { xml, message, format };
     match &message.body {
         Body::Transfers(transfers) => document.transfers(transfers),
         Body::Statuses(statuses) => document.statuses(statuses),
@@ -74,13 +74,13 @@ pub fn write(message: &Message, format: &Format) -> Result<Vec<u8>, WriteError> 
     document.xml.finish()
 }
 
-struct Document<'a> {
-    xml: Writer,
-    message: &'a Message,
-    format: &'a Format,
+struct DocumentWriter<'a> {
+    xml: ElementWriter,
+    message: &'a IsoMessage,
+    format: &'a WireFormat,
 }
 
-impl Document<'_> {
+impl DocumentWriter<'_> {
     fn open_group_header(&mut self, count: usize) {
         self.xml.check(count > 0, "GrpHdr", "has no transactions");
         self.xml.open("GrpHdr");
@@ -95,7 +95,7 @@ impl Document<'_> {
     }
 
     /// Writes the group header of a message that moves money.
-    fn settlement_header(&mut self, total_name: &'static str, amounts: &[&Money]) {
+    fn settlement_header(&mut self, total_name: &'static str, amounts: &[&CurrencyAmount]) {
         self.open_group_header(amounts.len());
         self.xml.text("NbOfTxs", &amounts.len().to_string(), 15);
         let currency = amounts.first().map(|amount| amount.currency.clone()).unwrap_or_default();
@@ -105,7 +105,7 @@ impl Document<'_> {
             "mixes currencies",
         );
         let minor = amounts.iter().fold(0_u128, |sum, amount| sum.saturating_add(amount.minor));
-        self.xml.money(total_name, &Money { minor, currency });
+        self.xml.money(total_name, &CurrencyAmount { minor, currency });
         self.xml.open("SttlmInf");
         self.xml.text("SttlmMtd", "CLRG", 4);
         if let Some(system) = &self.format.clearing_system {
@@ -125,15 +125,15 @@ impl Document<'_> {
         self.xml.close();
     }
 
-    fn transfers(&mut self, transfers: &[Transfer]) {
-        let amounts: Vec<&Money> = transfers.iter().map(|transfer| &transfer.amount).collect();
+    fn transfers(&mut self, transfers: &[CreditTransfer]) {
+        let amounts: Vec<&CurrencyAmount> = transfers.iter().map(|transfer| &transfer.amount).collect();
         self.settlement_header("TtlIntrBkSttlmAmt", &amounts);
         for transfer in transfers {
             write_transfer(&mut self.xml, transfer, self.format);
         }
     }
 
-    fn statuses(&mut self, statuses: &[Status]) {
+    fn statuses(&mut self, statuses: &[TransactionStatus]) {
         self.open_group_header(statuses.len());
         self.close_group_header();
         let xml = &mut self.xml;
@@ -156,7 +156,7 @@ impl Document<'_> {
     }
 
     fn returns(&mut self, returns: &[Return]) {
-        let amounts: Vec<&Money> = returns.iter().map(|item| &item.amount).collect();
+        let amounts: Vec<&CurrencyAmount> = returns.iter().map(|item| &item.amount).collect();
         self.settlement_header("TtlRtrdIntrBkSttlmAmt", &amounts);
         let xml = &mut self.xml;
         for item in returns {
@@ -238,15 +238,15 @@ impl Document<'_> {
         }
     }
 
-    fn statements(&mut self, name: &'static str, statements: &[Statement]) {
+    fn statements(&mut self, name: &'static str, statements: &[SettlementStatement]) {
         self.open_group_header(statements.len());
-        let has_balances = self.message.body.kind() == Kind::Statement;
+        let has_balances = self.message.body.kind() == IsoKind::Statement;
         let xml = &mut self.xml;
         xml.close();
         for statement in statements {
             xml.open(name);
             xml.text("Id", &statement.id, ID);
-            xml.account("Acct", Some(&Account::parse(&statement.account)));
+            xml.account("Acct", Some(&AccountNumber::parse(&statement.account)));
             let has_any = statement.opening.is_some() || statement.closing.is_some();
             xml.check(
                 has_any == has_balances,
@@ -269,7 +269,7 @@ impl Document<'_> {
     }
 }
 
-fn write_transfer(xml: &mut Writer, transfer: &Transfer, format: &Format) {
+fn write_transfer(xml: &mut ElementWriter, transfer: &CreditTransfer, format: &WireFormat) {
     xml.open("CdtTrfTxInf");
     xml.open("PmtId");
     xml.optional("InstrId", transfer.instruction_id.as_deref(), ID);
@@ -316,7 +316,7 @@ fn write_transfer(xml: &mut Writer, transfer: &Transfer, format: &Format) {
     xml.close();
 }
 
-fn write_party(xml: &mut Writer, name: &'static str, party: &Party) {
+fn write_party(xml: &mut ElementWriter, name: &'static str, party: &Party) {
     xml.open(name);
     xml.optional("Nm", party.name.as_deref(), 140);
     if party.country.is_some() || !party.address.is_empty() {
@@ -331,7 +331,7 @@ fn write_party(xml: &mut Writer, name: &'static str, party: &Party) {
     xml.close();
 }
 
-fn write_entry(xml: &mut Writer, entry: &Entry) {
+fn write_entry(xml: &mut ElementWriter, entry: &SettlementEntry) {
     xml.open("Ntry");
     signed_amount(xml, &entry.amount, entry.is_credit);
     xml.text("Sts/Cd", if entry.is_booked { "BOOK" } else { "PDNG" }, 4);
@@ -352,17 +352,17 @@ fn write_entry(xml: &mut Writer, entry: &Entry) {
     xml.close();
 }
 
-fn signed_amount(xml: &mut Writer, amount: &Money, is_credit: bool) {
+fn signed_amount(xml: &mut ElementWriter, amount: &CurrencyAmount, is_credit: bool) {
     xml.money("Amt", amount);
     xml.text("CdtDbtInd", if is_credit { "CRDT" } else { "DBIT" }, 4);
 }
 
-fn original_message(xml: &mut Writer, original: &Original) {
+fn original_message(xml: &mut ElementWriter, original: &Original) {
     xml.text("OrgnlMsgId", &original.message_id, ID);
     xml.text("OrgnlMsgNmId", &original.message_name, ID);
 }
 
-fn original_ids(xml: &mut Writer, original: &Original) {
+fn original_ids(xml: &mut ElementWriter, original: &Original) {
     if !original.message_id.is_empty() {
         xml.open("OrgnlGrpInf");
         original_message(xml, original);
@@ -375,14 +375,14 @@ fn original_ids(xml: &mut Writer, original: &Original) {
 }
 
 /// Writes the original amount and date in the message types that have their own elements for them.
-fn original_settlement(xml: &mut Writer, original: &Original) {
+fn original_settlement(xml: &mut ElementWriter, original: &Original) {
     if let Some(amount) = &original.amount {
         xml.money("OrgnlIntrBkSttlmAmt", amount);
     }
     xml.date("OrgnlIntrBkSttlmDt", original.settlement_date);
 }
 
-fn original_reference(xml: &mut Writer, original: &Original) {
+fn original_reference(xml: &mut ElementWriter, original: &Original) {
     xml.open("OrgnlTxRef");
     if let Some(amount) = &original.amount {
         xml.money("IntrBkSttlmAmt", amount);

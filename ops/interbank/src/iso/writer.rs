@@ -2,7 +2,7 @@
 
 use super::error::WriteError;
 use super::reason::Reason;
-use super::values::{self, Account, Agent, MINOR_MAX, Money};
+use super::values::{self, AccountNumber, Agent, CurrencyAmount, MINOR_MAX};
 use jiff::Timestamp;
 use jiff::civil::Date;
 
@@ -10,13 +10,13 @@ use jiff::civil::Date;
 pub(super) const ID: usize = 35;
 
 /// An XML document under construction. It keeps the first error, so callers check once at the end.
-pub(super) struct Writer {
+pub(super) struct ElementWriter {
     out: String,
     open: Vec<&'static str>,
     error: Option<WriteError>,
 }
 
-impl Writer {
+impl ElementWriter {
     pub(super) fn new() -> Self {
         let mut out = String::with_capacity(2048);
         out.push_str("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n");
@@ -38,7 +38,7 @@ impl Writer {
         }
     }
 
-    /// Opens the nested elements of a path such as `Id/Othr`. One [`Writer::close`] closes them all.
+    /// Opens the nested elements of a path such as `Id/Othr`. One [`ElementWriter::close`] closes them all.
     pub(super) fn open(&mut self, path: &'static str) {
         for name in path.split('/') {
             self.out.extend(["<", name, ">"]);
@@ -101,7 +101,7 @@ impl Writer {
         self.close();
     }
 
-    pub(super) fn money(&mut self, name: &'static str, money: &Money) {
+    pub(super) fn money(&mut self, name: &'static str, money: &CurrencyAmount) {
         self.check(values::is_currency(&money.currency), name, "has an invalid currency");
         self.check(money.minor <= MINOR_MAX, name, "has more than 18 digits");
         self.out.extend(["<", name, " Ccy=\"", &money.currency, "\">", &money.decimal(), "</", name, ">"]);
@@ -142,12 +142,12 @@ impl Writer {
         }
     }
 
-    pub(super) fn account(&mut self, path: &'static str, account: Option<&Account>) {
+    pub(super) fn account(&mut self, path: &'static str, account: Option<&AccountNumber>) {
         let Some(account) = account else { return };
         self.open(path);
         match account {
-            Account::Iban(iban) => self.matching("Id/IBAN", Some(iban), values::has_iban_form),
-            Account::Other(id) => self.text("Id/Othr/Id", id, 34),
+            AccountNumber::Iban(iban) => self.matching("Id/IBAN", Some(iban), values::has_iban_form),
+            AccountNumber::Other(id) => self.text("Id/Othr/Id", id, 34),
         }
         self.close();
     }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 /// A scheme's time zone and banking days.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "CalendarFile")]
-pub struct Calendar {
+pub struct SchemeCalendar {
     pub(super) time_zone: TimeZone,
     closed: Vec<Closure>,
 }
@@ -76,7 +76,7 @@ fn easter(year: i16) -> Option<Date> {
     Date::new(year, 3, 1).ok()?.checked_add((day_of_march - 1).days()).ok()
 }
 
-impl TryFrom<CalendarFile> for Calendar {
+impl TryFrom<CalendarFile> for SchemeCalendar {
     type Error = String;
 
     fn try_from(file: CalendarFile) -> Result<Self, String> {
@@ -94,7 +94,7 @@ impl TryFrom<CalendarFile> for Calendar {
     }
 }
 
-impl Calendar {
+impl SchemeCalendar {
     /// Returns the date in the scheme's time zone.
     pub fn date(&self, at: Timestamp) -> Date {
         self.time_zone.to_datetime(at).date()

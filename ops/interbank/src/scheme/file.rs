@@ -1,7 +1,7 @@
 //! Loads and validates profile files.
 
 use super::profile::Profile;
-use crate::iso::{self, Kind, Money};
+use crate::iso::{self, CurrencyAmount, IsoKind};
 use fen_terms::Currency;
 use toml::{Table, Value};
 
@@ -70,7 +70,7 @@ impl Profile {
         let mut profile: Self = table.try_into()?;
         profile.validate()?;
         if let Some(amount) = amount_max {
-            let amount = amount.as_str().and_then(|amount| Money::parse(amount, &profile.currency));
+            let amount = amount.as_str().and_then(|amount| CurrencyAmount::parse(amount, &profile.currency));
             let problem = "must be an amount in quotes, such as \"1000.00\"";
             profile.amount_max =
                 Some(amount.ok_or(ProfileError::Invalid { key: "amount_max", problem })?.minor);
@@ -80,7 +80,8 @@ impl Profile {
 
     fn validate(&self) -> Result<(), ProfileError> {
         let Self { messages, statuses, limits, clock, .. } = self;
-        let is_supported = |name: &String| Kind::of(name).is_some_and(|kind| self.message_name(kind) == name);
+        let is_supported =
+            |name: &String| IsoKind::of(name).is_some_and(|kind| self.message_name(kind) == name);
         let is_status = |code: &String| iso::is_text(code, 4) && code != "RJCT";
         let codes = [&messages.clearing_system, &messages.service_level, &messages.local_instrument];
         let rules = [

@@ -1,10 +1,10 @@
 //! A scheme's rules, and the checks and decisions that follow from them.
 
-use super::calendar::Calendar;
-use super::timing::{Clock, Cycle, Cycles, RecallRules};
+use super::calendar::SchemeCalendar;
+use super::timing::{Cycle, Cycles, RecallRules, SchemeClock};
 use crate::iso::{
-    self, Account, Agent, Body, Format, Kind, Limits, Message, Original, Party, ReadError, Reason, Rejection,
-    Status, StatusCode, Transfer, WriteError, reason,
+    self, AccountNumber, Agent, Body, CreditTransfer, IsoKind, IsoLimits, IsoMessage, MessageRejection,
+    Original, Party, ReadError, Reason, StatusCode, TransactionStatus, WireFormat, WriteError, reason,
 };
 use jiff::Timestamp;
 use jiff::civil::Date;
@@ -32,15 +32,15 @@ pub struct Profile {
     /// The response to an unreadable message.
     pub rejection: RejectionFormat,
     /// Message versions and fixed codes.
-    pub messages: Format,
+    pub messages: WireFormat,
     /// The meaning of status codes.
     pub statuses: Statuses,
     /// Size limits for received messages.
-    pub limits: Limits,
+    pub limits: IsoLimits,
     /// Timeouts.
-    pub clock: Clock,
+    pub clock: SchemeClock,
     /// The time zone and banking days.
-    pub calendar: Calendar,
+    pub calendar: SchemeCalendar,
     /// Settlement cycles. An instant scheme has none.
     pub cycles: Option<Cycles>,
     /// Deadlines for recalls.
@@ -100,7 +100,7 @@ pub struct Statuses {
 
 /// The meaning of a status from the clearing house.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum SettlementOutcome {
     /// The money has moved between the banks.
     Settled,
     /// The money will not move.
@@ -111,17 +111,17 @@ pub enum Outcome {
 
 impl Profile {
     /// Reads a message in one of the scheme's versions.
-    pub fn read(&self, bytes: &[u8]) -> Result<Message, ReadError> {
+    pub fn read(&self, bytes: &[u8]) -> Result<IsoMessage, ReadError> {
         iso::read_versions(bytes, &self.limits, &|kind, name| self.message_name(kind) == name)
     }
 
     /// Writes a message in the scheme's format.
-    pub fn write(&self, message: &Message) -> Result<Vec<u8>, WriteError> {
+    pub fn write(&self, message: &IsoMessage) -> Result<Vec<u8>, WriteError> {
         iso::write(message, &self.messages)
     }
 
     /// Returns the full name of a message type in this scheme, such as `pacs.004.001.09`.
-    pub fn message_name(&self, kind: Kind) -> &'static str {
+    pub fn message_name(&self, kind: IsoKind) -> &'static str {
         self.messages.message_name(kind)
     }
 
@@ -144,8 +144,8 @@ impl Profile {
     }
 
     /// Checks a transfer against the scheme's rules, and returns the reason for rejecting it.
-    pub fn check(&self, transfer: &Transfer) -> Result<(), Reason> {
-        let Transfer { amount, debtor, creditor, .. } = transfer;
+    pub fn check(&self, transfer: &CreditTransfer) -> Result<(), Reason> {
+        let CreditTransfer { amount, debtor, creditor, .. } = transfer;
         require(
             amount.currency == self.currency,
             reason::CURRENCY_NOT_ALLOWED,
@@ -153,7 +153,7 @@ impl Profile {
         )?;
         require(amount.minor > 0, reason::ZERO_AMOUNT, "the amount is zero")?;
         let is_allowed = self.amount_max.is_none_or(|limit| amount.minor <= limit)
-            && iso::Money::parse(&amount.decimal(), &amount.currency).is_some();
+            && iso::CurrencyAmount::parse(&amount.decimal(), &amount.currency).is_some();
         require(is_allowed, reason::AMOUNT_NOT_ALLOWED, "the amount exceeds the scheme's maximum")?;
         require(
             self.has_account(creditor),
@@ -200,8 +200,8 @@ impl Profile {
 
     fn has_account(&self, party: &Party) -> bool {
         match &party.account {
-            Some(Account::Iban(iban)) => iso::is_iban(iban),
-            Some(Account::Other(id)) => self.accounts == AccountFormat::Any && iso::is_text(id, 34),
+            Some(AccountNumber::Iban(iban)) => iso::is_iban(iban),
+            Some(AccountNumber::Other(id)) => self.accounts == AccountFormat::Any && iso::is_text(id, 34),
             None => false,
         }
     }
@@ -220,9 +220,9 @@ impl Profile {
             error.message_id.clone().unwrap_or_else(|| fallback_reference.chars().take(35).collect());
         match self.rejection {
             RejectionFormat::MessageReject => {
-                Body::Rejection(Rejection { reference, reason: error.reason() })
+                Body::Rejection(MessageRejection { reference, reason: error.reason() })
             }
-            RejectionFormat::GroupStatus => Body::Statuses(vec![Status {
+            RejectionFormat::GroupStatus => Body::Statuses(vec![TransactionStatus {
                 original: Original {
                     message_id: reference,
                     message_name: error.message_name.clone().unwrap_or_else(|| "NOTPROVIDED".to_owned()),
@@ -241,13 +241,13 @@ impl Profile {
     }
 
     /// Returns the meaning of a transaction status from the clearing house. Unknown codes are not final.
-    pub fn outcome(&self, code: &StatusCode) -> Outcome {
+    pub fn outcome(&self, code: &StatusCode) -> SettlementOutcome {
         if *code == StatusCode::Rejected {
-            Outcome::Rejected
+            SettlementOutcome::Rejected
         } else if self.statuses.settled.iter().any(|settled| settled == code.as_str()) {
-            Outcome::Settled
+            SettlementOutcome::Settled
         } else {
-            Outcome::Pending
+            SettlementOutcome::Pending
         }
     }
 

@@ -1,6 +1,6 @@
 //! Timeouts, settlement cycles and recall periods.
 
-use super::calendar::Calendar;
+use super::calendar::SchemeCalendar;
 use jiff::civil::{Date, Time};
 use jiff::{Timestamp, ToSpan};
 use serde::Deserialize;
@@ -13,7 +13,7 @@ use std::time::Duration;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[allow(clippy::struct_field_names, reason = "the fields are TOML keys, which end with their unit")]
-pub struct Clock {
+pub struct SchemeClock {
     answer_within_ms: Option<NonZeroU32>,
     status_request_after_ms: NonZeroU32,
     status_request_every_ms: NonZeroU32,
@@ -24,7 +24,7 @@ fn duration(ms: NonZeroU32) -> Duration {
     Duration::from_millis(ms.get().into())
 }
 
-impl Clock {
+impl SchemeClock {
     /// Returns the age above which an incoming payment is rejected.
     pub fn answer_within(&self) -> Option<Duration> {
         self.answer_within_ms.map(duration)
@@ -93,7 +93,7 @@ impl TryFrom<CyclesFile> for Cycles {
 
 impl Cycles {
     /// Returns the first cycle whose cut-off is later than `after`.
-    pub(super) fn next(&self, calendar: &Calendar, after: Timestamp) -> Option<Cycle> {
+    pub(super) fn next(&self, calendar: &SchemeCalendar, after: Timestamp) -> Option<Cycle> {
         match self {
             Self::Every(interval) => {
                 let interval = i64::from(interval.get());
@@ -114,14 +114,14 @@ impl Cycles {
 /// A period that starts on the day after an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]
-pub enum Period {
+pub enum RecallPeriod {
     /// A number of banking days.
     BankingDays(u8),
     /// A number of calendar months.
     Months(u8),
 }
 
-impl TryFrom<String> for Period {
+impl TryFrom<String> for RecallPeriod {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
@@ -133,9 +133,9 @@ impl TryFrom<String> for Period {
     }
 }
 
-impl Period {
+impl RecallPeriod {
     /// Returns the last day of the period that follows `event`.
-    pub(super) fn last_day(self, calendar: &Calendar, event: Date) -> Date {
+    pub(super) fn last_day(self, calendar: &SchemeCalendar, event: Date) -> Date {
         match self {
             Self::BankingDays(count) => {
                 let days = calendar.banking_days(event.saturating_add(1.day()));
@@ -151,10 +151,10 @@ impl Period {
 #[serde(deny_unknown_fields)]
 pub struct RecallRules {
     /// The period after settlement in which a payment can be recalled. Without one there is no limit.
-    pub within: Option<Period>,
+    pub within: Option<RecallPeriod>,
     /// Periods that replace `within` for particular reason codes.
     #[serde(default)]
-    pub by_reason: BTreeMap<String, Period>,
+    pub by_reason: BTreeMap<String, RecallPeriod>,
     /// The period in which a received recall must be answered.
-    pub answer_within: Period,
+    pub answer_within: RecallPeriod,
 }

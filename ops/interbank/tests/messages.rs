@@ -1,0 +1,377 @@
+//! Reading and writing of ISO 20022 messages.
+//!
+//! If `FEN_ISO20022` names a directory with the official schemas in `xsd/` and third-party messages in `samples/`,
+//! the written messages are also validated with `xmllint`, and the samples are read.
+
+use fen_interbank::iso::{
+    self, Account, Agent, Balance, Body, Entry, Kind, Limits, Message, Money, Original, Party, Reason,
+    Recall, RecallOutcome, Rejection, Resolution, Return, Statement, Status, StatusCode, StatusRequest,
+    Transfer,
+};
+use fen_interbank::scheme::Profile;
+use jiff::civil::date;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+pub(crate) fn profile(name: &str) -> Profile {
+    Profile::load(name).expect("the built-in profile is valid")
+}
+
+fn some(text: &str) -> Option<String> {
+    (!text.is_empty()).then(|| text.to_owned())
+}
+
+/// Returns a transfer that has every optional field.
+pub(crate) fn transfer(profile: &Profile) -> Transfer {
+    let banks =
+        if profile.name == "fednow" { ["011000015", "021000021"] } else { ["FENBDEFFXXX", "BNPAFRPP"] };
+    Transfer {
+        instruction_id: some("instruction-1"),
+        end_to_end_id: "invoice <7> & \"8\"".to_owned(),
+        transaction_id: "T".repeat(35),
+        uetr: some("8a562c67-ca16-48ba-b074-65581be6f011"),
+        amount: Money { minor: 123_405, currency: profile.currency.clone() },
+        settlement_date: Some(date(2026, 3, 2)),
+        accepted: "2026-03-02T09:00:00.125Z".parse().ok(),
+        debtor: Party {
+            name: some("Zoë Müller 王"),
+            account: Some(Account::parse("de89 3704 0044 0532 0130 00")),
+            agent: profile.agent(banks[0]),
+            country: some("DE"),
+            address: vec!["Hauptstraße 1".to_owned(), "Berlin".to_owned()],
+        },
+        creditor: Party {
+            name: some("Jean Dupont"),
+            account: Some(Account::parse(if profile.name == "fednow" {
+                "4711"
+            } else {
+                "FR7630001007941234567890185"
+            })),
+            agent: profile.agent(banks[1]),
+            ..Party::default()
+        },
+        purpose: some("LOAN"),
+        remittance: some("first line\r\nsecond line"),
+        creditor_reference: some("RF18539007547034"),
+    }
+}
+
+fn message(profile: &Profile, body: Body) -> Message {
+    let Transfer { debtor, creditor, accepted, .. } = transfer(profile);
+    let created = accepted.expect("the example has a timestamp");
+    Message { id: "message-1".to_owned(), created, from: debtor.agent, to: creditor.agent, body }
+}
+
+fn statement(transfer: &Transfer) -> Statement {
+    let entry = Entry {
+        amount: transfer.amount.clone(),
+        is_credit: false,
+        is_booked: true,
+        booking_date: transfer.settlement_date,
+        message_id: some("message-0"),
+        message_name: some("pacs.008.001.08"),
+        end_to_end_id: some("invoice"),
+        transaction_id: some("transaction"),
+    };
+    let pending = Entry { amount: transfer.amount.clone(), is_credit: true, ..Entry::default() };
+    let balance =
+        |is_credit| Some(Balance { amount: transfer.amount.clone(), is_credit, date: date(2026, 3, 2) });
+    let (id, account) = ("day-1".to_owned(), "9001".to_owned());
+    Statement { id, account, opening: balance(true), closing: balance(false), entries: vec![entry, pending] }
+}
+
+/// Returns a message of each type, with full and with minimal content.
+fn examples(profile: &Profile) -> Vec<Message> {
+    let transfer = transfer(profile);
+    let (id, amount, settlement_date) =
+        ("id-1".to_owned(), transfer.amount.clone(), transfer.settlement_date);
+    let reason = Reason::new("AC04").with_text("the account is closed");
+    let statement = statement(&transfer);
+    let minimal = Transfer {
+        end_to_end_id: id.clone(),
+        transaction_id: id.clone(),
+        amount: amount.clone(),
+        ..Transfer::default()
+    };
+    let group = Original {
+        message_id: id.clone(),
+        message_name: "pacs.008.001.08".to_owned(),
+        ..Original::default()
+    };
+    let mut bodies = vec![
+        Body::Transfers(vec![transfer.clone()]),
+        Body::Transfers(vec![minimal]),
+        Body::Statuses(vec![Status {
+            original: group,
+            code: StatusCode::Rejected,
+            reason: Some(reason.clone()),
+            settlement_date: None,
+        }]),
+        Body::Statements(vec![statement.clone()]),
+        Body::Notifications(vec![Statement { opening: None, closing: None, ..statement }]),
+        Body::Rejection(Rejection { reference: "message-1".to_owned(), reason: reason.clone() }),
+    ];
+    let full = Original::of("message-0", profile.message_name(Kind::Transfer), &transfer);
+    let bare = Original { transaction_id: Some(id.clone()), ..Original::default() };
+    for (original, reason) in [(full, reason), (bare, Reason::new("PROPRIETARY"))] {
+        let status =
+            Status { original: original.clone(), code: StatusCode::Settled, reason: None, settlement_date };
+        let rejection = Status { code: StatusCode::Rejected, reason: Some(reason.clone()), ..status.clone() };
+        let resolution = |outcome| Resolution {
+            id: id.clone(),
+            recall_id: some("recall-1"),
+            original: original.clone(),
+            outcome,
+            reason: Some(reason.clone()),
+        };
+        bodies.extend([
+            Body::Statuses(vec![status, rejection]),
+            Body::Resolutions(
+                [RecallOutcome::Accepted, RecallOutcome::Pending, RecallOutcome::Rejected]
+                    .map(resolution)
+                    .to_vec(),
+            ),
+            Body::StatusRequests(vec![StatusRequest { id: id.clone(), original: original.clone() }]),
+            Body::Recalls(vec![Recall {
+                id: id.clone(),
+                original: original.clone(),
+                reason: reason.clone(),
+            }]),
+            Body::Returns(vec![Return {
+                id: id.clone(),
+                original,
+                amount: amount.clone(),
+                settlement_date,
+                reason,
+            }]),
+        ]);
+    }
+    bodies.into_iter().map(|body| message(profile, body)).collect()
+}
+
+fn xml(profile: &Profile, message: &Message) -> String {
+    String::from_utf8(profile.write(message).expect("the example is valid")).expect("the output is UTF-8")
+}
+
+fn transfer_xml() -> String {
+    let sepa = profile("sepa-instant");
+    xml(&sepa, &message(&sepa, Body::Transfers(vec![transfer(&sepa)])))
+}
+
+fn read(text: &str) -> Result<Message, iso::ReadError> {
+    iso::read(text.as_bytes(), &Limits::default())
+}
+
+/// Validates each `Document` and `AppHdr` of a message against its official schema.
+fn validate(directory: &Path, text: &str, message_name: &str) {
+    for (element, schema) in [("Document", message_name), ("AppHdr", "head.001.001.02")] {
+        let end = format!("</{element}>");
+        let Some((start, stop)) = text.find(&format!("<{element}")).zip(text.find(&end)) else { continue };
+        let file = tempfile::NamedTempFile::new().expect("a temporary file can be created");
+        std::fs::write(file.path(), &text[start..stop + end.len()]).expect("the file is writable");
+        let schema = directory.join(format!("xsd/{schema}.xsd"));
+        let output =
+            Command::new("xmllint").args(["--noout", "--schema"]).arg(schema).arg(file.path()).output();
+        let output = output.expect("xmllint is installed (Debian: libxml2-utils)");
+        assert!(output.status.success(), "{}\n{text}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+/// Reads the third-party samples. Those in other versions and the invalid ones must be rejected.
+fn read_samples(directory: &Path) {
+    let read = |name: &str| read(&std::fs::read_to_string(directory.join("samples").join(name)).expect(name));
+    for (name, expected) in [
+        (
+            "cbpr/camt.054.min.xml",
+            "Notifications([SettlementStatement { id: \"EXId\", account: \"GB57TUVW67890178901234\"",
+        ),
+        ("cbpr/pacs.002.min.xml", "code: Other(\"EXTx\")"),
+        ("cbpr/pacs.002.max.xml", "message_name: \"pacs.008.001.08\""),
+        ("cbpr/pacs.004.min.xml", "id: \"EXRtrId\""),
+        ("cbpr/pacs.004.max.xml", "minor: 100000, currency: \"EUR\""),
+        ("cbpr/pacs.008.min.xml", "transaction_id: \"0000000000004000b2213244f5d5c293\""),
+        ("cbpr/pacs.008.max.xml", "minor: 100000, currency: \"EUR\""),
+        ("cbpr/pacs.008_stp.min.xml", "Iban(\"GB91VWXY45678956789012\")"),
+        ("rtp/camt029.xml", "outcome: Accepted"),
+        ("rtp/camt056.refund.xml", "minor: 4238938, currency: \"USD\""),
+        ("rtp/pacs002.ACTC.xml", "code: TechnicallyAccepted"),
+        ("rtp/pacs002.RJCT.xml", "code: Rejected, reason: Some(Reason { code: \"AC03\""),
+        ("rtp/pacs008.xml", "minor: 4615449, currency: \"USD\""),
+    ] {
+        let message = format!("{:?}", read(name).expect(name));
+        assert!(message.contains(expected), "{name}: {message}");
+    }
+    for (name, code) in [
+        ("rtp/camt056.timeout.xml", "invalid"),
+        ("other-versions/pacs008_valid.xml", "unsupported"),
+        ("other-versions/pacs008_invalid.xml", "malformed"),
+        ("other-versions/pacs.008.001.07.xml", "unsupported"),
+        ("other-versions/pacs.002-CDATA-multiple-namespace.xml", "unsupported"),
+    ] {
+        assert_eq!(read(name).expect_err(name).code(), code, "{name}");
+    }
+}
+
+#[test]
+fn every_message_type_is_written_and_read() {
+    let directory = std::env::var_os("FEN_ISO20022").map(PathBuf::from);
+    for profile in ["sepa-instant", "fednow"].map(profile) {
+        for mut message in examples(&profile) {
+            let (text, kind) = (xml(&profile, &message), message.body.kind());
+            if let Some(directory) = &directory {
+                validate(directory, &text, profile.message_name(kind));
+            }
+            if !profile.messages.header
+                && matches!(kind, Kind::Statement | Kind::Notification | Kind::Rejection)
+            {
+                (message.from, message.to) = (Agent::Unknown, Agent::Unknown);
+            }
+            assert_eq!(profile.read(text.as_bytes()), Ok(message));
+        }
+    }
+    if let Some(directory) = &directory {
+        read_samples(directory);
+    }
+}
+
+#[test]
+fn amounts_are_exact() {
+    for (text, currency, minor) in [
+        ("12.3", "EUR", Some(1230)),
+        ("+0012.34000", "EUR", Some(1234)),
+        (".5", "EUR", Some(50)),
+        ("7.", "JPY", Some(7)),
+        ("1.234", "KWD", Some(1234)),
+        ("9999999999999999.99", "EUR", Some(999_999_999_999_999_999)),
+        ("10000000000000000", "EUR", None),
+        ("12.345", "EUR", None),
+        ("7.1", "JPY", None),
+        ("-1", "EUR", None),
+        ("1e3", "EUR", None),
+        ("1.2.", "EUR", None),
+        (".", "EUR", None),
+        ("1", "eur", None),
+    ] {
+        assert_eq!(Money::parse(text, currency).map(|money| money.minor), minor, "{text} {currency}");
+    }
+    assert_eq!(Money { minor: 5, currency: "KWD".to_owned() }.to_string(), "0.005 KWD");
+}
+
+#[test]
+fn invalid_messages_are_rejected_with_their_id() {
+    let (valid, sepa) = (transfer_xml(), profile("sepa-instant"));
+    let amount = "<IntrBkSttlmAmt Ccy=\"EUR\">1234.05</IntrBkSttlmAmt>";
+    for (from, to, code) in [
+        ("</Cdtr>", "</Cdt>", "malformed"),
+        ("Jean", "&jean;", "malformed"),
+        ("pacs.008.001.08", "pacs.008.001.02", "unsupported"),
+        ("FIToFICstmrCdtTrf", "FIToFICstmrDrctDbt", "unsupported"),
+        ("<NbOfTxs>1", "<NbOfTxs>2", "invalid"),
+        ("1234.05</Ttl", "1234.06</Ttl", "invalid"),
+        ("1234.05", "1234.051", "invalid"),
+        (amount, "", "invalid"),
+        (amount, &amount.repeat(2), "invalid"),
+        ("<TxId>", "<TxId>X", "invalid"),
+        ("BNPAFRPP", "BNPA", "invalid"),
+        ("2026-03-02<", "2026-02-30<", "invalid"),
+        ("</Document>", &format!("</Document>{}", " ".repeat(33 << 20)), "too_large"),
+    ] {
+        let error = sepa.read(valid.replace(from, to).as_bytes()).expect_err(from);
+        assert_eq!((error.code(), error.message_id.as_deref()), (code, Some("message-1")), "{from}: {error}");
+    }
+    assert_eq!(
+        read(&valid.replace("<Document", "<!DOCTYPE a []><Document")).unwrap_err().code(),
+        "malformed"
+    );
+    let two = xml(&sepa, &message(&sepa, Body::Transfers(vec![transfer(&sepa); 2])));
+    assert_eq!(sepa.read(two.as_bytes()).unwrap_err().code(), "too_large");
+    assert!(profile("batch").read(two.as_bytes()).is_ok());
+}
+
+#[test]
+fn every_damaged_message_can_be_answered() {
+    let valid = transfer_xml().trim_end().as_bytes().to_vec();
+    let profiles = ["sepa-instant", "fednow"].map(profile);
+    for at in (0..valid.len()).step_by(3) {
+        let profile = &profiles[at % 2];
+        let error = profile.read(&valid[..at]).expect_err("a truncated message is unreadable");
+        profile.write(&message(profile, profile.reject(&error, &"f".repeat(64)))).unwrap();
+
+        let mut damaged = valid.clone();
+        damaged[at] = [b'<', 0, 0xff, b'9', b' '][at % 5];
+        let answer = match profile.read(&damaged) {
+            Err(error) => profile.reject(&error, "unknown"),
+            Ok(Message { id, body: Body::Transfers(transfers), .. }) => {
+                let original = Original::of(&id, "pacs.008.001.08", &transfers[0]);
+                Body::Statuses(vec![Status {
+                    original,
+                    code: profile.acceptance(),
+                    reason: None,
+                    settlement_date: None,
+                }])
+            }
+            Ok(other) => panic!("{other:?}"),
+        };
+        profile.write(&message(profile, answer)).unwrap();
+    }
+}
+
+#[test]
+fn values_that_the_schema_forbids_are_not_written() {
+    let sepa = profile("sepa-instant");
+    let changes: [(fn(&mut Transfer), &str); 5] = [
+        (|transfer| transfer.end_to_end_id.clear(), "EndToEndId"),
+        (|transfer| transfer.debtor.name = some("a\u{0}b"), "Nm"),
+        (|transfer| transfer.remittance = some(&"é".repeat(141)), "Ustrd"),
+        (|transfer| transfer.creditor.agent = Agent::Bic("bank".to_owned()), "BICFI"),
+        (|transfer| transfer.amount.minor = u128::MAX, "TtlIntrBkSttlmAmt"),
+    ];
+    for (change, element) in changes {
+        let mut transfer = transfer(&sepa);
+        change(&mut transfer);
+        assert!(sepa.check(&transfer).is_err(), "{element}");
+        assert_eq!(
+            sepa.write(&message(&sepa, Body::Transfers(vec![transfer]))).unwrap_err().element,
+            element
+        );
+    }
+}
+
+#[test]
+fn transaction_inherits_the_status_of_its_group() {
+    let text = r#"<m:Document xmlns:m="urn:iso:std:iso:20022:tech:xsd:pacs.002.001.10"><m:FIToFIPmtStsRpt>
+        <m:GrpHdr><m:MsgId>2</m:MsgId><m:CreDtTm>2026-03-02T10:00:00+01:00</m:CreDtTm></m:GrpHdr>
+        <m:OrgnlGrpInfAndSts><m:OrgnlMsgId>1</m:OrgnlMsgId><m:OrgnlMsgNmId>pacs.008</m:OrgnlMsgNmId>
+        <m:GrpSts>ACCP</m:GrpSts></m:OrgnlGrpInfAndSts>
+        <m:TxInfAndSts><m:OrgnlTxId>a</m:OrgnlTxId></m:TxInfAndSts>
+        <m:TxInfAndSts><m:OrgnlTxId>b</m:OrgnlTxId><m:TxSts>RJCT</m:TxSts></m:TxInfAndSts>
+        </m:FIToFIPmtStsRpt></m:Document>"#;
+    let message = read(text).unwrap();
+    assert_eq!(message.created.to_string(), "2026-03-02T09:00:00Z");
+    let Body::Statuses(statuses) = message.body else { panic!("not a status") };
+    let found: Vec<_> =
+        statuses.iter().map(|it| (it.original.transaction_id.as_deref(), it.code.as_str())).collect();
+    assert_eq!(found, [(Some("a"), "ACCP"), (Some("b"), "RJCT")]);
+}
+
+#[test]
+fn batch_entry_is_split_only_if_it_adds_up() {
+    let entries = |total: &str| {
+        let text = format!(
+            r#"<Document xmlns="urn:iso:std:iso:20022:tech:xsd:camt.054.001.08"><BkToCstmrDbtCdtNtfctn>
+            <GrpHdr><MsgId>1</MsgId><CreDtTm>2026-03-02T10:00:00</CreDtTm></GrpHdr>
+            <Ntfctn><Id>1</Id><Acct><Id><Othr><Id>9</Id></Othr></Id></Acct>
+            <Ntry><Amt Ccy="EUR">{total}</Amt><CdtDbtInd>CRDT</CdtDbtInd><Sts><Cd>BOOK</Cd></Sts><BkTxCd/><NtryDtls>
+            <TxDtls><Refs><TxId>a</TxId></Refs><Amt Ccy="EUR">5</Amt></TxDtls>
+            <TxDtls><Refs><TxId>b</TxId></Refs><Amt Ccy="EUR">2</Amt><CdtDbtInd>DBIT</CdtDbtInd></TxDtls>
+            </NtryDtls></Ntry></Ntfctn></BkToCstmrDbtCdtNtfctn></Document>"#
+        );
+        let Body::Notifications(mut notifications) = read(&text).unwrap().body else {
+            panic!("not a notification")
+        };
+        let entries = notifications.remove(0).entries.into_iter();
+        entries.map(|entry| (entry.transaction_id, entry.amount.minor, entry.is_credit)).collect::<Vec<_>>()
+    };
+    assert_eq!(entries("3"), [(some("a"), 500, true), (some("b"), 200, false)]);
+    assert_eq!(entries("7"), [(None, 700, true)]);
+}

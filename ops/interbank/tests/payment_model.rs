@@ -1,0 +1,305 @@
+//! Checks the life cycle of one payment exhaustively, with the engine's own [`step`] function.
+//!
+//! The environment is written independently of the engine:
+//! - The **ledger** executes each transfer id once and remembers a rejection. It may reject any posting on a
+//!   customer's account, and an operator may void a customer's reservation.
+//! - The **program** may crash between a posting and the journal entry of its result. The journal is durable.
+//! - The **network** keeps every message, so each can arrive late, repeatedly, in any order or never.
+//! - The **clearing house** settles or rejects. A faulty one also settles after it has rejected.
+//!
+//! Termination is checked as a safety property: from every reachable state, a run without further faults ends
+//! with books that agree with the clearing house. Not modelled: amounts, several payments, and the loss of the
+//! journal.
+
+use fen_interbank::machine::{
+    Announcement, CreditTarget, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState, step,
+};
+use stateright::{Checker, Model, Property};
+
+/// The number of collections or assignments that the ledger may reject.
+const REJECTIONS_MAX: u32 = 2;
+
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+enum Reservation {
+    #[default]
+    Absent,
+    Open,
+    Posted,
+    Voided,
+}
+
+/// Balances are in units of the payment's amount.
+#[derive(Clone, PartialEq, Eq, Hash, Debug, Default)]
+struct Books {
+    reservation: Reservation,
+    cover: Reservation,
+    /// The result of each transfer id that was used.
+    results: Vec<(PaymentPosting, PaymentEvent)>,
+    customer: i8,
+    settlement: i8,
+    in_doubt: i8,
+    suspense: i8,
+    loan: i8,
+}
+
+impl Books {
+    /// Executes a posting. `direction` is 1 for an incoming payment and -1 for an outgoing one.
+    fn execute(&mut self, posting: PaymentPosting, direction: i8, is_rejected: bool) -> PaymentEvent {
+        let id = if posting == PaymentPosting::Book { PaymentPosting::PostCover } else { posting };
+        if let Some((_, result)) = self.results.iter().find(|(used, _)| *used == id) {
+            return *result;
+        }
+        let result = if is_rejected { PaymentEvent::Refused } else { self.post(posting, direction) };
+        self.results.push((id, result));
+        result
+    }
+
+    fn post(&mut self, posting: PaymentPosting, direction: i8) -> PaymentEvent {
+        match posting {
+            PaymentPosting::Reserve => self.reservation = Reservation::Open,
+            PaymentPosting::Cover => self.cover = Reservation::Open,
+            PaymentPosting::Post if self.reservation == Reservation::Open => {
+                self.reservation = Reservation::Posted;
+                self.customer += direction;
+                self.settlement -= direction;
+            }
+            PaymentPosting::PostCover if self.cover == Reservation::Open => {
+                self.cover = Reservation::Posted;
+                self.in_doubt -= 1;
+                self.settlement += 1;
+            }
+            PaymentPosting::Post | PaymentPosting::PostCover => return PaymentEvent::Refused,
+            PaymentPosting::Void => return void(&mut self.reservation),
+            PaymentPosting::VoidCover => return void(&mut self.cover),
+            PaymentPosting::Book => shift(&mut self.in_doubt, &mut self.settlement),
+            PaymentPosting::Collect(_) => shift(&mut self.customer, &mut self.in_doubt),
+            PaymentPosting::Suspend => shift(&mut self.settlement, &mut self.suspense),
+            PaymentPosting::Assign(_) => shift(&mut self.suspense, &mut self.customer),
+            PaymentPosting::Repay => shift(&mut self.customer, &mut self.loan),
+        }
+        PaymentEvent::Done
+    }
+}
+
+fn shift(from: &mut i8, to: &mut i8) {
+    *from -= 1;
+    *to += 1;
+}
+
+fn void(reservation: &mut Reservation) -> PaymentEvent {
+    if *reservation == Reservation::Posted {
+        return PaymentEvent::AlreadyPosted;
+    }
+    *reservation = Reservation::Voided;
+    PaymentEvent::Done
+}
+
+fn can_be_rejected(posting: PaymentPosting) -> bool {
+    matches!(posting, PaymentPosting::Reserve | PaymentPosting::Post | PaymentPosting::Repay)
+        || matches!(posting, PaymentPosting::Collect(n) | PaymentPosting::Assign(n) if n < REJECTIONS_MAX)
+}
+
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+struct World {
+    payment: PaymentState,
+    books: Books,
+    /// The last message that the bank sent.
+    sent: Option<Announcement>,
+    has_settled: bool,
+    has_rejected: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Debug)]
+enum Move {
+    Post { is_rejected: bool, crashes: bool },
+    Apply(PaymentEvent),
+    Settle,
+    Reject,
+    OperatorVoids,
+}
+
+type Transition = fn(PaymentState, PaymentEvent) -> Option<PaymentState>;
+
+#[derive(Clone, Copy)]
+struct LifeCycle {
+    first: PaymentState,
+    is_house_faulty: bool,
+    step: Transition,
+}
+
+impl LifeCycle {
+    fn direction(&self) -> i8 {
+        if self.first == PaymentState::outgoing() { -1 } else { 1 }
+    }
+
+    fn house_knows(&self, world: &World) -> bool {
+        self.direction() > 0 || world.sent.is_some()
+    }
+
+    fn apply(&self, world: &mut World, event: PaymentEvent) {
+        if let Some(next) = (self.step)(world.payment, event) {
+            world.payment = next;
+            world.sent = next.announcement().or(world.sent);
+        }
+    }
+
+    fn make(&self, world: &mut World, action: Move) {
+        match action {
+            Move::Post { is_rejected, crashes } => {
+                let Some(PaymentAction::Post(posting)) = world.payment.action() else { return };
+                let result = world.books.execute(posting, self.direction(), is_rejected);
+                if !crashes {
+                    self.apply(world, result);
+                }
+            }
+            Move::Apply(event) => self.apply(world, event),
+            Move::Settle => world.has_settled = true,
+            Move::Reject => world.has_rejected = true,
+            Move::OperatorVoids => world.books.reservation = Reservation::Voided,
+        }
+    }
+
+    /// Continues without faults. The clearing house rejects what it has not decided, and repeats its result.
+    fn ends_in_agreement(&self, mut world: World) -> bool {
+        for _ in 0..30 {
+            let action = match world.payment.action() {
+                Some(PaymentAction::Post(_)) => Move::Post { is_rejected: false, crashes: false },
+                Some(PaymentAction::Screen) => Move::Apply(PaymentEvent::Done),
+                None if matches!(world.payment.phase, PaymentPhase::Held | PaymentPhase::Owed) => {
+                    Move::Apply(PaymentEvent::Retry)
+                }
+                None if world.has_settled => Move::Apply(PaymentEvent::Settled),
+                None if self.house_knows(&world) => Move::Apply(PaymentEvent::Rejected),
+                None => break,
+            };
+            self.make(&mut world, action);
+        }
+        let (books, moved) = (&world.books, if world.has_settled { self.direction() } else { 0 });
+        world.payment.is_final()
+            && world.payment.is_rejected() != world.has_settled
+            && books.settlement == -moved
+            && books.customer + books.suspense + books.loan == moved
+            && books.in_doubt == 0
+            && books.reservation != Reservation::Open
+            && books.cover != Reservation::Open
+    }
+}
+
+impl Model for LifeCycle {
+    type State = World;
+    type Action = Move;
+
+    fn init_states(&self) -> Vec<World> {
+        let (payment, books) = (self.first, Books::default());
+        vec![World { payment, books, sent: None, has_settled: payment.is_presettled, has_rejected: false }]
+    }
+
+    fn actions(&self, world: &World, actions: &mut Vec<Move>) {
+        use PaymentEvent as E;
+        match world.payment.action() {
+            Some(PaymentAction::Post(posting)) => {
+                for crashes in [false, true] {
+                    actions.push(Move::Post { is_rejected: false, crashes });
+                    actions.extend(
+                        can_be_rejected(posting).then_some(Move::Post { is_rejected: true, crashes }),
+                    );
+                }
+            }
+            Some(PaymentAction::Screen) => actions.extend([E::Done, E::Hold, E::Refused].map(Move::Apply)),
+            None => {
+                let assignments = [E::Assign(CreditTarget::Account), E::Assign(CreditTarget::Loan)];
+                actions.extend([E::Timeout, E::RestoreDue, E::Retry, E::Refused].map(Move::Apply));
+                actions.extend(assignments.map(Move::Apply));
+                actions.extend(world.has_settled.then_some(Move::Apply(E::Settled)));
+                // After a faulty house has settled, its earlier rejection can still arrive.
+                actions.extend(world.has_rejected.then_some(Move::Apply(E::Rejected)));
+            }
+        }
+        if self.house_knows(world) && !world.has_settled {
+            let is_agreed = matches!(world.sent, Some(Announcement::Payment | Announcement::Acceptance));
+            actions
+                .extend((self.is_house_faulty || (is_agreed && !world.has_rejected)).then_some(Move::Settle));
+            actions.push(Move::Reject);
+        }
+        actions.extend((world.books.reservation == Reservation::Open).then_some(Move::OperatorVoids));
+    }
+
+    fn next_state(&self, world: &World, action: Move) -> Option<World> {
+        let mut next = world.clone();
+        self.make(&mut next, action);
+        (next != *world).then_some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        vec![
+            Property::always("at most once", |_, World { books, .. }: &World| {
+                let balances = [books.customer, books.settlement, books.in_doubt, books.suspense, books.loan];
+                balances.iter().all(|balance| balance.abs() <= 1) && books.suspense >= 0
+            }),
+            Property::always("money moves only after settlement", |_, world: &World| {
+                world.has_settled || (world.books.settlement == 0 && world.books.customer == 0)
+            }),
+            Property::always("only the clearing house ends doubt", |_, world: &World| {
+                let is_promised =
+                    matches!(world.sent, Some(Announcement::Payment | Announcement::Acceptance));
+                !(is_promised && world.payment.is_rejected()) || world.has_rejected
+            }),
+            Property::always("the payer is not charged while reserved", |_, world: &World| {
+                world.books.customer == 0 || world.books.reservation != Reservation::Open
+            }),
+            Property::always("a restored payer has their money", |_, world: &World| {
+                world.payment.phase != PaymentPhase::Restored
+                    || (world.books.reservation == Reservation::Voided
+                        && world.books.cover == Reservation::Open)
+            }),
+            Property::always("ends in agreement", |model: &Self, world: &World| {
+                model.ends_in_agreement(world.clone())
+            }),
+            Property::sometimes("settles", |_, world: &World| world.payment.has_moved()),
+        ]
+    }
+}
+
+#[test]
+fn every_payment_ends_in_agreement_with_the_clearing_house() {
+    let mut firsts = vec![PaymentState::outgoing()];
+    for target in [CreditTarget::Account, CreditTarget::Loan] {
+        firsts.extend([false, true].map(|is_presettled| PaymentState::incoming(target, is_presettled)));
+    }
+    for first in firsts {
+        for is_house_faulty in [false, true] {
+            let checker = LifeCycle { first, is_house_faulty, step }.checker().spawn_bfs().join();
+            println!("{first:?}, faulty house: {is_house_faulty}, states: {}", checker.unique_state_count());
+            checker.assert_properties();
+        }
+    }
+}
+
+#[test]
+fn checker_finds_each_mutation() {
+    use {PaymentEvent as E, PaymentPhase as P};
+    fn mutated(state: PaymentState, event: E, rule: (P, E, P)) -> Option<PaymentState> {
+        if (state.phase, event) == (rule.0, rule.1) { Some(state.at(rule.2)) } else { step(state, event) }
+    }
+    let (outgoing, incoming) =
+        (PaymentState::outgoing(), PaymentState::incoming(CreditTarget::Account, false));
+    let mutations: [(PaymentState, Transition, &str); 5] = [
+        (
+            outgoing,
+            |s, e| mutated(s, e, (P::InDoubt, E::RestoreDue, P::Voiding)),
+            "only the clearing house ends doubt",
+        ),
+        (outgoing, |s, e| mutated(s, e, (P::PostingCover, E::Done, P::Settled)), "ends in agreement"),
+        (outgoing, |s, e| mutated(s, e, (P::Settled, E::Settled, P::Booking)), "at most once"),
+        (
+            incoming,
+            |s, e| mutated(s, e, (P::Accepted, E::Timeout, P::Crediting)),
+            "money moves only after settlement",
+        ),
+        (incoming, |s, e| mutated(s, e, (P::Credited, E::Settled, P::Suspending)), "at most once"),
+    ];
+    for (index, (first, step, violated)) in mutations.into_iter().enumerate() {
+        let checker = LifeCycle { first, is_house_faulty: false, step }.checker().spawn_bfs().join();
+        assert!(checker.discovery(violated).is_some(), "mutation {index} must violate '{violated}'");
+    }
+}

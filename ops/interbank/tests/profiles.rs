@@ -1,0 +1,96 @@
+//! Scheme profiles: loading, transfer checks, cycles and deadlines.
+
+use crate::messages::{profile, transfer};
+use fen_interbank::iso::{Account, Kind, StatusCode, Transfer};
+use fen_interbank::scheme::{Outcome, Profile};
+use jiff::civil::date;
+use std::time::Duration;
+
+#[test]
+fn profile_file_overrides_a_built_in_profile() {
+    let text = "extends = 'fednow'\namount_max = '500'\n[clock]\nanswer_within_ms = 1000";
+    let profile = Profile::parse(text).unwrap();
+    assert_eq!(profile.amount_max, Some(50_000));
+    assert_eq!(profile.clock.answer_within(), Some(Duration::from_secs(1)));
+    assert_eq!(profile.clock.status_request_after(), Duration::from_secs(25));
+    assert_eq!(profile.message_name(Kind::Return), "pacs.004.001.10");
+}
+
+#[test]
+fn invalid_profiles_are_rejected() {
+    for (text, expected) in [
+        ("curency = 'EUR'", "curency"),
+        ("currency = 'EURO'", "ISO 4217"),
+        ("amount_max = 5.0", "amount_max"),
+        ("messages.versions = ['pacs.008.001.02']", "messages.versions"),
+        ("statuses.settled = ['RJCT']", "statuses.settled"),
+        ("clock.status_request_every_ms = 0", "nonzero"),
+        ("clock.restore_payer_after_ms = 1", "restore_payer_after_ms"),
+        ("calendar.time_zone = 'Europe/Atlantis'", "time zone"),
+        ("calendar.closed = ['02-30']", "02-30"),
+        ("cycles.cut_offs = []", "cut_offs"),
+        ("recall.within = '3 weeks'", "3 weeks"),
+    ] {
+        let error = Profile::parse(&format!("extends = 'sepa-instant'\n{text}")).unwrap_err().to_string();
+        assert!(error.contains(expected), "{text}: {error}");
+    }
+}
+
+#[test]
+fn transfers_are_checked_against_the_scheme() {
+    for profile in ["sepa-instant", "fednow", "batch"].map(profile) {
+        assert_eq!(profile.check(&transfer(&profile)), Ok(()));
+    }
+    let changes: [(fn(&mut Transfer), &str); 6] = [
+        (|transfer| transfer.amount.currency = "USD".to_owned(), "AM03"),
+        (|transfer| transfer.amount.minor = 0, "AM01"),
+        (|transfer| transfer.amount.minor = 100_000_000_000, "AM02"),
+        (|transfer| transfer.creditor.account = Some(Account::parse("4711")), "AC01"),
+        (
+            |transfer| transfer.creditor.account = Some(Account::Iban("DE88370400440532013000".to_owned())),
+            "AC01",
+        ),
+        (|transfer| transfer.creditor.name = Some(" ".to_owned()), "RR03"),
+    ];
+    let sepa = profile("sepa-instant");
+    for (change, code) in changes {
+        let mut transfer = transfer(&sepa);
+        change(&mut transfer);
+        assert_eq!(sepa.check(&transfer).unwrap_err().code, code);
+    }
+}
+
+#[test]
+fn acceptance_is_settlement_only_in_sepa_instant() {
+    let outcomes =
+        ["sepa-instant", "fednow", "batch"].map(|name| profile(name).outcome(&StatusCode::Accepted));
+    assert_eq!(outcomes, [Outcome::Settled, Outcome::Pending, Outcome::Pending]);
+}
+
+#[test]
+fn cycles_follow_the_local_time_and_banking_days() {
+    let batch = profile("batch");
+    for (after, cut_off) in [
+        ("2026-03-27T08:59:59Z", "2026-03-27T09:00:00Z"),
+        ("2026-03-27T09:00:00Z", "2026-03-27T11:00:00Z"),
+        // Summer time begins on this weekend.
+        ("2026-03-27T15:00:00Z", "2026-03-30T06:00:00Z"),
+        // Easter is on 5 April 2026 and on 25 April 2038.
+        ("2026-04-02T14:00:00Z", "2026-04-07T06:00:00Z"),
+        ("2038-04-22T14:00:00Z", "2038-04-27T06:00:00Z"),
+    ] {
+        let cycle = batch.next_cycle(after.parse().unwrap()).unwrap();
+        assert_eq!(cycle.cut_off.to_string(), cut_off);
+        assert!(cut_off.starts_with(&cycle.settlement_date.to_string()));
+    }
+    assert_eq!(profile("fednow").settlement_date("2026-03-01T03:00:00Z".parse().unwrap()), date(2026, 2, 28));
+}
+
+#[test]
+fn recall_deadlines_depend_on_the_reason() {
+    let sepa = profile("sepa-instant");
+    assert_eq!(sepa.recall_deadline(date(2026, 12, 18), "DUPL"), Some(date(2027, 1, 5)));
+    assert_eq!(sepa.recall_deadline(date(2026, 1, 31), "FRAD"), Some(date(2027, 2, 28)));
+    assert_eq!(profile("fednow").recall_deadline(date(2026, 1, 31), "FRAD"), None);
+    assert_eq!(profile("fednow").recall_answer_deadline(date(2026, 3, 6)), date(2026, 3, 9));
+}
