@@ -1,1 +1,5 @@
 //! Integration tests of `fen-interbank`.
+
+mod messages;
+mod payment_model;
+mod profiles;
