@@ -1,8 +1,8 @@
 //! The named schemas of the REST API.
 //!
 //! Responses that `fen-json` declares as structs bring their own schemas, and enumerations come from the
-//! Rust enums. The request of a write operation has the fields of its row in the operation table. Everything
-//! else, including the types of those fields, is declared in the files of `schemas/`:
+//! Rust enums. The request of a write operation is declared by its row in the operation table. Everything
+//! else, including the usual types of its fields, is declared in the files of `schemas/`:
 //!
 //! ```text
 //! Side = debit credit                      an enumeration
@@ -99,10 +99,14 @@ fn add_operation_requests(schemas: &mut Schemas) {
     let mut declared = Schemas::new();
     declare(OPERATION_FIELDS, &mut declared);
     let declared = Value::Object(declared);
+    let usual = &declared["fields"];
     let loan_terms = schemas.get("LoanTerms").and_then(|terms| terms["properties"].as_object()).cloned();
     for &operation in WriteOperation::ALL {
         let spec = operation.spec();
-        let (own, usual) = (&declared[spec.name], &declared["fields"]);
+        let mut own = json!({"required": [], "properties": {}});
+        for declaration in spec.field_types {
+            add_field(&mut own, declaration);
+        }
         let has_terms = matches!(operation, WriteOperation::OpenLine | WriteOperation::Disburse);
         let mut properties = loan_terms.clone().filter(|_| has_terms).unwrap_or_default();
         for &field in spec.area.common_fields().iter().chain(spec.fields) {
@@ -110,12 +114,10 @@ fn add_operation_requests(schemas: &mut Schemas) {
                 properties.insert(field.to_owned(), schema.clone());
             }
         }
-        let required: Vec<&str> =
-            own["description"].as_str().unwrap_or_default().split_whitespace().collect();
         let description = format!("The fields of `{}`.", spec.name);
         schemas.insert(
             request_name(operation),
-            json!({"type": "object", "description": description, "required": required, "properties": properties}),
+            json!({"type": "object", "description": description, "required": spec.required, "properties": properties}),
         );
     }
 }

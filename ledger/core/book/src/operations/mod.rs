@@ -8,6 +8,7 @@
 //!     fields: &["account_id", "amount"],                           its own JSON fields
 //!     example: r#""id":104,"loan_id":100,"amount":"1000""#,
 //!     payment: Some(LoanPayment::Collected),                       optional: any other field of OperationSpec
+//!     required: &["id", "loan_id", "amount"],                      for REST and the typed clients
 //! }
 //! ```
 //!
@@ -100,6 +101,10 @@ pub struct OperationSpec {
     pub routing: RoutingKey,
     /// The JSON fields other than the area's [common fields](OperationArea::common_fields).
     pub fields: &'static [&'static str],
+    /// The fields that every request must have.
+    pub required: &'static [&'static str],
+    /// The REST schema of each field that has no usual type or differs from it, as `name type description`.
+    pub field_types: &'static [&'static str],
     /// A complete example request, as a line for `fen exec`. The examples share their ids: accounts 1 to 3,
     /// loan product 1, deposit product 2, loan 100 and receivable 200.
     pub example: &'static str,
@@ -121,6 +126,8 @@ const DEFAULTS: OperationSpec = OperationSpec {
     area: OperationArea::Loans,
     routing: RoutingKey::Account,
     fields: &[],
+    required: &[],
+    field_types: &[],
     example: "",
     note: "",
     state_change: None,
