@@ -74,7 +74,7 @@ fn rules_decline_requests_and_divert_forced_presentments() {
 fn captures_are_booked_after_the_account_is_frozen() {
     let bank = TestBank::with_balance(100);
     assert_eq!(bank.send(&any("1", "authorise", 80)), "approved");
-    execute(&bank, &json!({"op": "hold", "events": [{"account_id": 1001, "reference": 7}]}));
+    execute(&bank, &json!({"op": "hold", "account_id": 1001, "reference": 7}));
     // No new reservation is possible: a reversal keeps the old one, and a capture loses the remainder.
     assert_eq!(
         (bank.send(&any("2", "reverse", 10)).as_str(), bank.balances()),
