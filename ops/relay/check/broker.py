@@ -1,10 +1,9 @@
-"""A Kafka broker for tests: one node in memory that knows transactions as the protocol describes them.
+"""A Kafka broker for tests: one in-memory node that implements the transactions of the protocol.
 
-It keeps what a real one promises to readers with `isolation.level=read_committed`: they see a transaction whole or not at all,
-and a producer that has a successor writes no more. librdkafka's own mock cluster shows readers what was aborted, and lets both
-write.
+It gives the guarantees of `isolation.level=read_committed`: consumers see a transaction atomically, and a fenced producer
+cannot write. librdkafka's own mock cluster exposes aborted records and does not fence producers.
 
-Protocol: https://kafka.apache.org/protocol. Record batches are kept as they come, with their offsets written in.
+Protocol: https://kafka.apache.org/protocol. Record batches are stored unchanged, apart from their offsets.
 """
 
 from __future__ import annotations
@@ -16,13 +15,13 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 UNKNOWN_TOPIC, OUT_OF_ORDER, FENCED, BAD_STATE, UNSUPPORTED = 3, 45, 47, 48, 35
-# By API key: the versions that are answered, the first of which none has a flexible header.
+# By API key: the supported versions. None has a flexible header.
 VERSIONS = {0: (0, 3), 1: (0, 4), 2: (0, 2), 3: (0, 4), 8: (0, 2), 9: (0, 1), 10: (0, 1), 11: (0, 2), 12: (0, 1), 13: (0, 1)}
 VERSIONS |= {14: (0, 1), 18: (0, 0), 22: (0, 1), 24: (0, 0), 25: (0, 0), 26: (0, 0), 28: (0, 0)}
 
 
 class Reader:
-    """Takes a request apart."""
+    """Decodes a request."""
 
     def __init__(self, data: bytes) -> None:
         self.data, self.at = data, 0
@@ -44,18 +43,18 @@ class Reader:
 
 
 def text(value: str | None) -> bytes:
-    """A string as answers have it."""
+    """Encodes a string."""
     return struct.pack(">h", -1) if value is None else struct.pack(">h", len(value.encode())) + value.encode()
 
 
 def many(parts: list[bytes]) -> bytes:
-    """An array as answers have it."""
+    """Encodes an array."""
     return struct.pack(">i", len(parts)) + b"".join(parts)
 
 
 @dataclass
 class Producer:
-    """One transactional id: who writes for it, and what its transaction has touched."""
+    """One transactional id: its producer, and the partitions of its open transaction."""
 
     pid: int
     epoch: int = -1
@@ -68,13 +67,13 @@ class Partition:
 
     batches: list[tuple[int, int, bytes]] = field(default_factory=list)
     end: int = 0
-    # Producer, first and last offset of what was aborted.
+    # Producer, first and last offset of each aborted transaction.
     aborted: list[tuple[int, int, int]] = field(default_factory=list)
-    # By producer and epoch: the last sequence number, and where recent batches went, for those that are sent again.
+    # By producer and epoch: the last sequence number, and the offsets of recent batches, to deduplicate retries.
     sequences: dict[tuple[int, int], tuple[int, dict[int, int]]] = field(default_factory=dict)
 
     def append(self, batch: bytes) -> int:
-        """Gives a batch its offsets."""
+        """Appends a batch and assigns its offsets."""
         first = self.end
         (last_delta,) = struct.unpack_from(">i", batch, 23)
         self.end = first + last_delta + 1
@@ -82,7 +81,7 @@ class Partition:
         return first
 
     def mark(self, producer: Producer, is_commit: bool) -> None:
-        """Ends a transaction here."""
+        """Ends a transaction in this partition."""
         record = struct.pack(">bbbbbhhbhib", 32, 0, 0, 0, 8, 0, int(is_commit), 12, 0, 0, 0)
         head = struct.pack(">qiibIhiqqqhii", 0, 49 + len(record), 0, 2, 0, 0x30, 0, 0, 0, producer.pid, producer.epoch, 0, 1)
         self.append(head + record)
@@ -116,7 +115,7 @@ class Broker:
         self.loop.run_until_complete(asyncio.gather(*left, return_exceptions=True))
 
     def set_down(self, is_down: bool) -> None:
-        """Nobody is let in, and who was there is thrown out; what was written stays."""
+        """Simulates an outage: closes all connections and rejects new ones. Stored records are kept."""
 
         def change() -> None:
             self.is_down = is_down
@@ -161,8 +160,8 @@ class Broker:
 
     def metadata(self, version: int, request: Reader) -> bytes:
         count = request.take("i")
-        asked = [request.text() for _ in range(max(count, 0))]
-        names = sorted({topic for topic, _ in self.partitions}) if count < 0 or (count == 0 and version == 0) else asked
+        requested = [request.text() for _ in range(max(count, 0))]
+        names = sorted({topic for topic, _ in self.partitions}) if count < 0 or (count == 0 and version == 0) else requested
         topics = []
         for name in names:
             parts = [number for topic, number in self.partitions if topic == name]
@@ -209,8 +208,8 @@ class Broker:
         producer.epoch += 1
         return struct.pack(">ihqh", 0, 0, producer.pid, producer.epoch)
 
-    def refusal(self, name: str, epoch: int) -> int:
-        """Whether somebody else writes under this transactional id by now."""
+    def fencing_error(self, name: str, epoch: int) -> int:
+        """Returns an error code if a newer producer has fenced this one, or zero."""
         producer = self.producers.get(name)
         is_fenced = producer is None or producer.epoch != epoch
         self.fenced += int(is_fenced)
@@ -218,7 +217,7 @@ class Broker:
 
     def add_partitions(self, _version: int, request: Reader) -> bytes:
         name, _pid, epoch = request.text(), request.take("q"), request.take("h")
-        error = self.refusal(name, epoch)
+        error = self.fencing_error(name, epoch)
 
         def topic() -> bytes:
             topic_name = request.text()
@@ -231,7 +230,7 @@ class Broker:
 
     def end_transaction(self, _version: int, request: Reader) -> bytes:
         name, _pid, epoch, is_commit = request.text(), request.take("q"), request.take("h"), request.take("b")
-        error = self.refusal(name, epoch)
+        error = self.fencing_error(name, epoch)
         if not error:
             self.finish(self.producers[name], bool(is_commit))
         return struct.pack(">ih", 0, error)
@@ -269,7 +268,7 @@ class Broker:
             return UNKNOWN_TOPIC, -1
         pid, epoch, sequence, count = struct.unpack_from(">qhii", batch, 43)
         if name:
-            if self.refusal(name, epoch):
+            if self.fencing_error(name, epoch):
                 return FENCED, -1
             if place not in self.producers[name].open:
                 return BAD_STATE, -1
@@ -287,7 +286,7 @@ class Broker:
         return 0, offset
 
     def stable_end(self, topic: str, number: int) -> int:
-        """In front of the first transaction that is still open."""
+        """Returns the last stable offset: the start of the first open transaction."""
         firsts = [producer.open.get((topic, number)) for producer in self.producers.values()]
         return min([first for first in firsts if first is not None], default=self.partitions[topic, number].end)
 
@@ -298,12 +297,12 @@ class Broker:
         def topic() -> tuple[str, list]:
             return request.text(), request.many(lambda: (request.take("i"), request.take("q"), request.take("i")))
 
-        asked = request.many(topic)
+        requested = request.many(topic)
         until = self.loop.time() + wait / 1000
         while True:
             found = 0
             topics = []
-            for name, parts in asked:
+            for name, parts in requested:
                 ones = []
                 for number, offset, most in parts:
                     records, one = self.read(name, number, offset, most, is_committed == 1)
@@ -320,7 +319,7 @@ class Broker:
             return 1, struct.pack(">ihqqii", number, UNKNOWN_TOPIC, -1, -1, 0, 0)
         stable = self.stable_end(topic, number)
         end = stable if is_committed else partition.end
-        # The batches are in order: the first that matters is looked for by halves.
+        # The batches are in order: find the first relevant one by binary search.
         low, high = 0, len(partition.batches)
         while low < high:
             middle = (low + high) // 2

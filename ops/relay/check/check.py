@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Has `fen relay` deliver while relay, broker, endpoint and nodes are killed by turns: check.py --fen FILE [--events N] ...
+"""Checks delivery while the relay, broker, endpoint and nodes are killed in turn: check.py --fen FILE [--events N] ...
 
-Everything is on this machine and ends by itself. Kafka is `broker.py`; it is read by librdkafka, signatures are checked by the
-library of Standard Webhooks, and events by the published schema. Held against the payments that the cluster took: in Kafka each
-is there once and in order, the endpoint has each at least once, and a repeat bears the same id.
+Everything runs locally and terminates by itself. `broker.py` stands in for Kafka and is read with librdkafka. Signatures are
+checked with the Standard Webhooks library, and events against the published schema. Each payment that the cluster accepted must
+be in Kafka exactly once and in order, and must reach the endpoint at least once, with the same id on every repeat.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ sys.path.insert(0, str(HERE / "../../../cluster/clients/python/src"))
 from fen_client import Account, Client, Transfer  # noqa: E402
 
 SECRET = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw"
-BATCH, PATIENCE_SECONDS = 8_000, 240
+BATCH, TIMEOUT_SECONDS = 8_000, 240
 # Every tenth payment is from the account whose events the endpoint wants. The others are between accounts of one customer.
 BANK, WANTED, OTHER = (5 << 64) + 1, 1001, (5 << 64) + 2
 TOPIC, POSITIONS, SHARDS = "fen.events", "fen.positions", 2
@@ -43,7 +43,7 @@ VALIDATOR = Draft202012Validator(json.loads((HERE / "../events.schema.json").rea
 
 
 class Receiver:
-    """An endpoint that takes events, and at times does not."""
+    """A webhook endpoint that accepts events, with occasional outages."""
 
     def __init__(self) -> None:
         self.is_down = False
@@ -84,7 +84,7 @@ class Receiver:
 
 
 class Nodes:
-    """`fen dev`, with certificates. It starts nodes again that were killed."""
+    """`fen dev`, with certificates. It restarts killed nodes."""
 
     def __init__(self, fen: Path, work: Path) -> None:
         self.fen, self.folder, self.log = fen, work / "cluster", work / "cluster.log"
@@ -98,9 +98,9 @@ class Nodes:
         self.addresses = [f"127.0.0.1:{port + node}" for node in range(3)]
 
     def kill(self, node: int) -> None:
-        """Kills the process that a node has now, if it has one."""
-        told = self.log.read_text()
-        found = re.findall(rf"(?:node {node}: process|node-{node}\.toml is process) (\d+)", told)
+        """Kills a node's current process, if it is running."""
+        output = self.log.read_text()
+        found = re.findall(rf"(?:node {node}: process|node-{node}\.toml is process) (\d+)", output)
         with contextlib.suppress(ProcessLookupError):
             os.kill(int(found[-1]), signal.SIGKILL)
 
@@ -126,8 +126,8 @@ class Relay:
         self.process = self.start()
 
     def status(self) -> dict:
-        told = subprocess.run([*self.command, "status", "--json"], capture_output=True, text=True, check=False)
-        return json.loads(told.stdout) if told.returncode == 0 else {"targets": []}
+        output = subprocess.run([*self.command, "status", "--json"], capture_output=True, text=True, check=False)
+        return json.loads(output.stdout) if output.returncode == 0 else {"targets": []}
 
     def has_everything(self) -> bool:
         if self.process.poll() is not None:
@@ -136,11 +136,11 @@ class Relay:
         return len(targets) == 2 and all(target["up_to_date"] and not target["set_aside"] for target in targets)
 
 
-def wait_until(what: str, is_so) -> None:
-    until = time.monotonic() + PATIENCE_SECONDS
-    while not is_so():
+def wait_until(what: str, condition) -> None:
+    until = time.monotonic() + TIMEOUT_SECONDS
+    while not condition():
         if time.monotonic() > until:
-            sys.exit(f"timed out after {PATIENCE_SECONDS} s waiting until {what}")
+            sys.exit(f"timed out after {TIMEOUT_SECONDS} s waiting until {what}")
         time.sleep(0.2)
 
 
@@ -178,7 +178,7 @@ def payment(number: int) -> Transfer:
 
 
 def pay(nodes: Nodes, events: int, done: threading.Event) -> None:
-    """Pays one by one under ids from 1 on; a batch without an answer is sent again as it was."""
+    """Sends payments with consecutive ids from 1. A batch without a response is retried unchanged."""
     with Client(nodes.addresses, certificates=nodes.folder, timeout=120) as fen:
         for first in range(1, events + 1, BATCH):
             numbers = range(first, min(first + BATCH, events + 1))
@@ -188,7 +188,7 @@ def pay(nodes: Nodes, events: int, done: threading.Event) -> None:
 
 def disturb(kind: str, nodes: Nodes, relay: Relay, broker: Broker, receiver: Receiver, rng: random.Random) -> None:
     if kind == "relay":
-        # In the middle of a transaction, if there is one to come.
+        # In the middle of a transaction, if one starts soon.
         writes, until = broker.writes, time.monotonic() + 20
         while broker.writes == writes and time.monotonic() < until:
             time.sleep(0.001)
@@ -205,7 +205,7 @@ def disturb(kind: str, nodes: Nodes, relay: Relay, broker: Broker, receiver: Rec
 
 
 def read_kafka(broker: Broker) -> Iterator[tuple[int, dict]]:
-    """What a reader of committed events gets, partition after partition."""
+    """Yields the committed events, partition by partition."""
     consumer = Consumer(
         {
             "bootstrap.servers": f"127.0.0.1:{broker.port}",
@@ -218,7 +218,7 @@ def read_kafka(broker: Broker) -> Iterator[tuple[int, dict]]:
     for partition in range(SHARDS):
         consumer.assign([TopicPartition(TOPIC, partition, 0)])
         while True:
-            message = consumer.poll(PATIENCE_SECONDS)
+            message = consumer.poll(TIMEOUT_SECONDS)
             assert message is not None, "Kafka is silent"
             error = message.error()
             if error is not None:
@@ -228,8 +228,8 @@ def read_kafka(broker: Broker) -> Iterator[tuple[int, dict]]:
     consumer.close()
 
 
-def judge(payments: int, kafka: Iterator[tuple[int, dict]], receiver: Receiver) -> int:
-    """Holds what arrived against what was paid; tells how many events are in Kafka."""
+def verify_delivery(payments: int, kafka: Iterator[tuple[int, dict]], receiver: Receiver) -> int:
+    """Compares the delivered events with the payments. Returns the number of events in Kafka."""
     ids: set[str] = set()
     wanted: set[str] = set()
     paid: set[int] = set()
@@ -253,8 +253,8 @@ def judge(payments: int, kafka: Iterator[tuple[int, dict]], receiver: Receiver) 
     assert not missing, f"{len(missing)} payments are not in Kafka"
     got = {sent for sent, event in receiver.events.items() if event["type"] == "fen.transfer.posted"}
     assert got == wanted, f"{len(wanted - got)} events did not reach the endpoint, {len(got - wanted)} were unexpected"
-    told = [event["data"]["balance"] for event in receiver.events.values() if event["type"] == "fen.balance.crossed"]
-    assert (marks, told) == (1, ["-1"]), f"a marker must be delivered once; counts: {marks} and {told}"
+    output = [event["data"]["balance"] for event in receiver.events.values() if event["type"] == "fen.balance.crossed"]
+    assert (marks, output) == (1, ["-1"]), f"a marker must be delivered once; counts: {marks} and {output}"
     return events
 
 
@@ -266,29 +266,29 @@ def main() -> None:
     parser.add_argument("--events", type=int, default=40_000, help="payments")
     parser.add_argument("--kills", type=int, default=8)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    asked = parser.parse_args()
-    print(f"seed {asked.seed}", flush=True)
-    rng = random.Random(asked.seed)
+    arguments = parser.parse_args()
+    print(f"seed {arguments.seed}", flush=True)
+    rng = random.Random(arguments.seed)
     with tempfile.TemporaryDirectory() as folder:
         work = Path(folder)
-        nodes, broker, receiver = Nodes(asked.fen.resolve(), work), Broker({TOPIC: SHARDS, POSITIONS: 1}), Receiver()
+        nodes, broker, receiver = Nodes(arguments.fen.resolve(), work), Broker({TOPIC: SHARDS, POSITIONS: 1}), Receiver()
         relay = None
         try:
             with Client(nodes.addresses, certificates=nodes.folder, timeout=120) as fen:
                 fen.create_accounts([Account(id=number, ledger=156, code=1) for number in (BANK, WANTED, OTHER)]).check()
             configure(nodes, broker, receiver, work)
-            relay = Relay(asked.fen.resolve(), work)
+            relay = Relay(arguments.fen.resolve(), work)
             wait_until("the relay delivers", relay.has_everything)
             done = threading.Event()
-            threading.Thread(target=pay, args=(nodes, asked.events, done), daemon=True).start()
-            for turn in range(asked.kills):
+            threading.Thread(target=pay, args=(nodes, arguments.events, done), daemon=True).start()
+            for turn in range(arguments.kills):
                 time.sleep(rng.uniform(0.2, 1.0))
                 disturb(["relay", "broker", "receiver", "relay", "node"][turn % 5], nodes, relay, broker, receiver, rng)
             wait_until("all is paid", done.is_set)
             wait_until("all is delivered", relay.has_everything)
-            events = judge(asked.events, read_kafka(broker), receiver)
+            events = verify_delivery(arguments.events, read_kafka(broker), receiver)
             print(f"{events} events are in Kafka once, {len(receiver.events)} at the endpoint; {receiver.repeats} redelivered")
-            print(f"{broker.commits} transactions, {broker.aborts} aborted; {asked.kills} processes killed")
+            print(f"{broker.commits} transactions, {broker.aborts} aborted; {arguments.kills} processes killed")
         except BaseException:
             print((work / "relay.log").read_text()[-6000:], file=sys.stderr)
             raise

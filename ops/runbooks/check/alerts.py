@@ -452,21 +452,21 @@ def main() -> None:
     parser.add_argument("fen", type=Path)
     parser.add_argument("--only", metavar="NAME", action="append", help="test only this alert; can be repeated")
     parser.add_argument("--show", action="store_true", help="print the runbooks' commands and their output")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     named = re.findall(r"- alert: (\w+)", RULES.read_text())
     if sorted(named) != sorted(SCENARIOS):
         raise SystemExit(f"alerts without a scenario, or scenarios without an alert: {set(named) ^ set(SCENARIOS)}")
-    if asked.only and not set(asked.only) <= set(named):
-        raise SystemExit(f"there is no alert {set(asked.only) - set(named)}")
-    os.environ["PATH"] = f"{asked.fen.resolve().parent}:{os.environ['PATH']}"
+    if options.only and not set(options.only) <= set(named):
+        raise SystemExit(f"there is no alert {set(options.only) - set(named)}")
+    os.environ["PATH"] = f"{options.fen.resolve().parent}:{os.environ['PATH']}"
     folder, bank, failed = enter(), None, 0
-    for alert in [alert for alert in SCENARIOS if not asked.only or alert in asked.only]:
+    for alert in [alert for alert in SCENARIOS if not options.only or alert in options.only]:
         try:
             if bank is None:
                 bank_directory = folder / alert
                 bank_directory.mkdir()
                 bank = Bank(bank_directory, has_backup=alert != "FenBackupOld")
-            reported = run(bank, Page(bank, alert, asked.show))
+            reported = run(bank, Page(bank, alert, options.show))
         except CheckFailed as astray:
             failed += 1
             reported = f"FAILED: {astray}"

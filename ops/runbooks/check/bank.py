@@ -62,10 +62,10 @@ def enter() -> Path:
     sys.exit(code)
 
 
-def until(what: str, is_so: Callable[[], bool], seconds: float = 90) -> float:
+def until(what: str, condition: Callable[[], bool], seconds: float = 90) -> float:
     """Waits for a condition and returns how long that took."""
     started = time.monotonic()
-    while not is_so():
+    while not condition():
         if time.monotonic() > started + seconds:
             raise CheckFailed(f"not within {seconds:.0f} s: {what}")
         time.sleep(0.2)

@@ -39,14 +39,14 @@ def pay(address: str, certificates: str, seconds: float) -> None:
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             payment = Transfer(id=new_id(), debit_account_id=BANK, credit_account_id=CUSTOMER, amount=1, ledger=156, code=1)
-            asked = time.monotonic()
+            requested = time.monotonic()
             while True:
                 try:
                     fen.create_transfers([payment]).check()
                     break
                 except (RequestError, Unreachable):
                     pass
-            print(asked, time.monotonic(), flush=True)
+            print(requested, time.monotonic(), flush=True)
     # The nodes may still be busy with a recovered site.
     with Client(address, certificates=certificates, timeout=60) as fen:
         print(json.dumps(fen.lookup_accounts([CUSTOMER])[0].credits_posted - paid))
@@ -143,7 +143,7 @@ def times(payer: subprocess.Popen[str]) -> list[tuple[float, float]]:
     output = payer.communicate(timeout=180)[0].splitlines()
     if payer.returncode != 0:
         raise SystemExit("a payment was rejected")
-    found = [(float(asked), float(acknowledged)) for asked, acknowledged in (line.split() for line in output[:-1])]
+    found = [(float(requested), float(acknowledged)) for requested, acknowledged in (line.split() for line in output[:-1])]
     if json.loads(output[-1]) != len(found):
         raise SystemExit(f"{len(found)} payments were acknowledged, but the ledger has {output[-1]}")
     return found
@@ -151,7 +151,7 @@ def times(payer: subprocess.Popen[str]) -> list[tuple[float, float]]:
 
 def latency(found: list[tuple[float, float]]) -> str:
     """Summarises the latencies, in milliseconds."""
-    took = [1_000 * (acknowledged - asked) for asked, acknowledged in found]
+    took = [1_000 * (acknowledged - requested) for requested, acknowledged in found]
     return f"p50 {statistics.median(took):.1f} ms, p99 {statistics.quantiles(took, n=100)[98]:.1f} ms of {len(took)} payments"
 
 
@@ -163,15 +163,15 @@ def main() -> None:
     parser.add_argument("fen", type=Path)
     parser.add_argument("--ms", type=float, default=2.0)
     parser.add_argument("--seconds", type=float, default=20.0)
-    asked = parser.parse_args()
+    options = parser.parse_args()
     for places in ([0, 0, 0], [0, 0, 1, 1, 2]):
         with tempfile.TemporaryDirectory(prefix="fen-near-") as folder:
-            sites = Sites(asked.fen.resolve(), Path(folder), places, asked.ms)
+            sites = Sites(options.fen.resolve(), Path(folder), places, options.ms)
             try:
                 sites.found()
-                print(f"{len(places)} members, sites: {len(sites.nets)}; {latency(times(sites.pay(asked.seconds)))}")
+                print(f"{len(places)} members, sites: {len(sites.nets)}; {latency(times(sites.pay(options.seconds)))}")
                 if len(places) == 5:
-                    lose_one(sites, asked.seconds)
+                    lose_one(sites, options.seconds)
             finally:
                 sites.close()
 
@@ -183,7 +183,7 @@ def lose_one(sites: Sites, seconds: float) -> None:
     time.sleep(seconds / 2)
     sites.lose(0)
     found = times(payer)
-    gap = max(acknowledged - asked for asked, acknowledged in found)
+    gap = max(acknowledged - requested for requested, acknowledged in found)
     sites.restart_lost_site(0)
     until("all five replicas are identical", lambda: sites.ask("verify"), 120)
     print(f"the site with the leader was lost: the client waited for {gap:.1f} s, and no payment was lost")

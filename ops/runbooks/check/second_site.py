@@ -58,10 +58,10 @@ def run(*command: str | Path) -> str:
     return output.stdout
 
 
-def until(what: str, is_so: Callable[[], bool], seconds: float = 60) -> None:
+def until(what: str, condition: Callable[[], bool], seconds: float = 60) -> None:
     """Waits for a condition."""
     end = time.monotonic() + seconds
-    while not is_so():
+    while not condition():
         if time.monotonic() > end:
             raise SystemExit(f"not within {seconds:.0f} s: {what}")
         time.sleep(0.2)
@@ -472,10 +472,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("fen", type=Path)
     parser.add_argument("--times", type=int, default=1)
-    asked = parser.parse_args()
-    for _ in range(asked.times):
+    options = parser.parse_args()
+    for _ in range(options.times):
         with tempfile.TemporaryDirectory(prefix="fen-sites-") as folder:
-            trial = Trial(asked.fen.resolve(), Path(folder))
+            trial = Trial(options.fen.resolve(), Path(folder))
             # Bound the run time in case a step hangs.
             watchdog = threading.Timer(BOUND_SECONDS, trial.close)
             watchdog.daemon = True
