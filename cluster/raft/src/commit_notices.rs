@@ -2,7 +2,8 @@
 //!
 //! When an entry commits, the Raft library sends each follower a request without entries, which carries only the
 //! new commit index. These notices and their responses are half of a lightly loaded group's messages. They are
-//! omitted for *deferrable* entries, whose commit the follower learns with the next entry or heartbeat instead.
+//! omitted for *deferrable* entries, whose commit the follower learns with the next heartbeat or other entry instead.
+//! It then applies them together, which is cheaper than waking its state machine for each.
 //!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
 //! interval. The commit of every other entry is announced at once. A stream that has carried no entry loses no
@@ -10,7 +11,7 @@
 
 use crate::types::EntryBatch;
 
-/// Returns whether followers may learn of an entry's commit with the next entry or heartbeat.
+/// Returns whether followers may learn of an entry's commit with the next heartbeat.
 pub type IsDeferrable = fn(&EntryBatch) -> bool;
 
 /// The state of one append stream. See the module documentation.
@@ -36,14 +37,13 @@ impl CommitNotices {
         self.last_sent = Some(index);
     }
 
-    /// Returns whether a request with this commit index must be sent, and if so records it.
-    pub(crate) fn admit(&mut self, has_entries: bool, committed: Option<u64>) -> bool {
+    /// Returns whether the request must carry this commit index, and if so records it.
+    pub(crate) fn announces(&mut self, committed: Option<u64>) -> bool {
         let is_deferred = self.last_sent > self.last_urgent && self.announced >= self.last_urgent;
-        let is_needed = has_entries || !is_deferred;
-        if is_needed {
+        if !is_deferred {
             self.announced = self.announced.max(committed);
         }
-        is_needed
+        !is_deferred
     }
 }
 
@@ -51,31 +51,32 @@ impl CommitNotices {
 mod tests {
     use super::*;
 
-    fn append(notices: &mut CommitNotices, index: u64, is_deferrable: bool, committed: u64) {
+    fn append(notices: &mut CommitNotices, index: u64, is_deferrable: bool, committed: u64) -> bool {
         notices.record_entry(index, is_deferrable);
-        assert!(notices.admit(true, Some(committed)), "entries are always sent");
+        notices.announces(Some(committed))
     }
 
     #[test]
     fn only_commits_of_deferrable_entries_are_omitted() {
         let mut notices = CommitNotices::default();
-        assert!(notices.admit(false, Some(4)), "a probe");
-        append(&mut notices, 5, true, 4);
-        assert!(!notices.admit(false, Some(5)));
-        append(&mut notices, 6, false, 5);
-        assert!(notices.admit(false, Some(6)));
+        assert!(notices.announces(Some(4)), "a probe");
+        assert!(!append(&mut notices, 5, true, 4));
+        assert!(!notices.announces(Some(5)));
+        assert!(append(&mut notices, 6, false, 5));
+        assert!(notices.announces(Some(6)));
         // A deferrable entry overtakes the commit of an urgent one.
-        append(&mut notices, 7, false, 6);
-        append(&mut notices, 8, true, 6);
-        assert!(notices.admit(false, Some(7)));
-        assert!(!notices.admit(false, Some(8)));
+        assert!(append(&mut notices, 7, false, 6));
+        assert!(append(&mut notices, 8, true, 6));
+        assert!(notices.announces(Some(7)));
+        assert!(!notices.announces(Some(8)));
+        assert!(!append(&mut notices, 9, true, 8));
     }
 
     #[test]
     fn entries_of_an_earlier_stream_count_as_urgent() {
         let mut notices = CommitNotices::default();
-        append(&mut notices, 9, true, 7);
-        assert!(notices.admit(false, Some(8)));
-        assert!(!notices.admit(false, Some(9)));
+        assert!(append(&mut notices, 9, true, 7));
+        assert!(notices.announces(Some(8)));
+        assert!(!notices.announces(Some(9)));
     }
 }

@@ -249,16 +249,20 @@ impl SendTask {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         Self(tokio::spawn(async move {
-            let mut notices = CommitNotices::default();
-            while let Some(request) = input.next().await {
+            let (mut notices, mut announced) = (CommitNotices::default(), None);
+            while let Some(mut request) = input.next().await {
                 for entry in &request.entries {
                     let can_wait =
                         matches!(&entry.payload, EntryPayload::Normal(batch) if is_deferrable(batch));
                     notices.record_entry(entry.log_id.index, can_wait);
                 }
                 let has_entries = !request.entries.is_empty();
-                // The library matches responses to requests by log position, so it misses none.
-                if !notices.admit(has_entries, request.leader_commit.map(|committed| committed.index)) {
+                if notices.announces(request.leader_commit.map(|committed| committed.index)) {
+                    announced = request.leader_commit;
+                } else if has_entries {
+                    request.leader_commit = announced;
+                } else {
+                    // The library matches responses to requests by log position, so it misses none.
                     continue;
                 }
                 if window.send(has_entries).await.is_err() {

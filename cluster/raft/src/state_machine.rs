@@ -122,7 +122,7 @@ pub trait StateMachine: Any + Send {
     fn take_replay_cost_bytes(&mut self) -> u64 {
         0
     }
-    /// Returns the test for entries whose commit followers may learn with the next entry or heartbeat, which saves
+    /// Returns the test for entries whose commit followers may learn as late as the next heartbeat, which saves
     /// a round trip to each of them.
     fn deferrable_entries(&self) -> IsDeferrable {
         |_| false
