@@ -1,0 +1,249 @@
+"""The system under test: a cluster of three nodes, and `fen-interbank` with a short clock. Everything runs on loopback."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import http.client
+import itertools
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+sys.path[1:1] = [str(HERE.parent / "clearing-house"), str(HERE.parents[2] / "cluster/clients/python/src")]
+
+from fen_client import Account, AccountFlags, Client, Transfer  # noqa: E402
+from schemes import Scheme, iban  # noqa: E402
+from transports import Directories, Https, Transport  # noqa: E402
+
+TIMEOUT_SECONDS = 300
+"""Only a defect exceeds this, however busy the machine is."""
+BANK_CODE = "37040044"
+LEDGERS = {"EUR": 978, "USD": 840}
+TOKEN = "token-of-the-test-clerk"
+
+Json = dict[str, Any]
+
+
+class Failure(Exception):
+    """A check failed."""
+
+
+def wait_until(what: str, holds: Callable[[], object]) -> None:
+    deadline = time.monotonic() + TIMEOUT_SECONDS
+    while not holds():
+        if time.monotonic() > deadline:
+            raise Failure(f"timed out waiting until {what}")
+        time.sleep(0.05)
+
+
+def default_port() -> int:
+    """Returns the first of 200 ports below the ephemeral range, apart from those of the other checks."""
+    return 27000 + os.getpid() % 700
+
+
+class Cluster:
+    """`fen dev`, which restarts a killed node after two seconds."""
+
+    def __init__(self, fen: Path, work: Path, port: int, shards: int, cleanup: contextlib.ExitStack) -> None:
+        self.log = work / "cluster.log"
+        command = [str(fen), "dev", "--data", str(work / "cluster"), "--port", str(port), "--shards", str(shards), "--plaintext"]
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+        cleanup.callback(self.stop)
+        wait_until("the nodes are up", lambda: "nodes are up" in self.log.read_text() or self.process.poll() is not None)
+        if self.process.poll() is not None:
+            raise Failure(f"the cluster did not start:\n{self.log.read_text()}")
+        self.addresses = [f"127.0.0.1:{port + node}" for node in range(3)]
+        self.client = cleanup.enter_context(Client(self.addresses, timeout=TIMEOUT_SECONDS))
+        self.transfer_ids = itertools.count(1)
+        self.killed: set[int] = set()
+        self.client.create_accounts([Account(id=ledger, ledger=ledger, code=1) for ledger in LEDGERS.values()]).check()
+
+    def open_accounts(self, currency: str, funds: dict[int, int]) -> None:
+        """Opens accounts that cannot be overdrawn, with the given cents."""
+        flags = AccountFlags.DEBITS_MUST_NOT_EXCEED_CREDITS
+        self.client.create_accounts([Account(id=id, ledger=LEDGERS[currency], code=1, flags=flags) for id in funds]).check()
+        self.deposit(currency, funds)
+
+    def deposit(self, currency: str, funds: dict[int, int]) -> None:
+        ledger = LEDGERS[currency]
+        deposits = [
+            Transfer(
+                id=next(self.transfer_ids), debit_account_id=ledger, credit_account_id=id, amount=cents, ledger=ledger, code=1
+            )
+            for id, cents in funds.items()
+        ]
+        self.client.create_transfers(deposits).check()
+
+    def balances(self, ids: list[int]) -> dict[int, tuple[int, int]]:
+        """Returns each account's credit balance, and the sum of its open reservations."""
+        return {
+            account.id: (account.credits_posted - account.debits_posted, account.credits_pending + account.debits_pending)
+            for account in self.client.lookup_accounts(ids)
+        }
+
+    def kill(self, node: int) -> None:
+        pid = int(re.findall(rf"(?:node {node}: process|node-{node}\.toml is process) (\d+)", self.log.read_text())[-1])
+        if pid not in self.killed:
+            self.killed.add(pid)
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+
+    def stop(self) -> None:
+        self.process.send_signal(signal.SIGINT)
+        self.process.wait(TIMEOUT_SECONDS)
+
+
+def create_certificates(directory: Path) -> None:
+    """Creates a CA, and certificates for the bank and the clearing house that are valid for both ends of a connection."""
+    request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
+    leaf = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1"]
+    for name, options in (("ca", ["-addext", "keyUsage=keyCertSign"]), ("bank", leaf), ("house", leaf)):
+        files = ["-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem"]
+        subprocess.run([*request, *files, *options], cwd=directory, check=True, capture_output=True)
+
+
+class Interbank:
+    """One or two instances of `fen-interbank` that share their state. The second one is a standby."""
+
+    def __init__(self, program: Path, directory: Path, scheme: Scheme, port: int) -> None:
+        """Uses four ports from `port`, and the three account ids from `port * 10`."""
+        self.program, self.directory, self.scheme, self.port = program, directory, scheme, port
+        self.settlement, self.in_doubt, self.suspense = range(port * 10, port * 10 + 3)
+        self.processes: list[subprocess.Popen[bytes]] = []
+        self.active = 0
+        self.is_stopped = False
+        self.connections = threading.local()
+        self.transport_settings = 'inbox = "in"\noutbox = "out"'
+        directory.mkdir()
+        self.transport: Transport = Directories(directory / "in", directory / "out")
+
+    def use_https(self) -> None:
+        create_certificates(self.directory)
+        house, bank = self.port + 2, self.port + 3
+        self.transport_settings = (
+            f'url = "https://127.0.0.1:{house}/messages"\nlisten = "127.0.0.1:{bank}"\n'
+            'ca = "ca.pem"\ncertificate = "bank.pem"\nkey = "bank.key"'
+        )
+        files = [self.directory / name for name in ("ca.pem", "house.pem", "house.key")]
+        self.transport = Https(house, f"https://127.0.0.1:{bank}/messages", *files)
+
+    def start(self, cluster: Cluster, profile: str, instances: int, cleanup: contextlib.ExitStack, extra: str = "") -> None:
+        """`profile` overrides keys of the scheme's profile, and `extra` is appended to the configuration."""
+        (self.directory / "profile.toml").write_text(f'extends = "{self.scheme.name}"\n{profile}')
+        cleanup.callback(self.stop)
+        for instance in range(instances):
+            (self.directory / f"{instance}.toml").write_text(f"""
+cluster = {json.dumps(cluster.addresses)}
+state = "state"
+listen = "127.0.0.1:{self.port + instance}"
+scheme = "profile.toml"
+bank = "{self.scheme.bank}"
+clearing_house = "{self.scheme.house}"
+iban_bank_code = "{BANK_CODE}"
+recalls = "{"manual" if self.scheme.is_fednow else "accept"}"
+[accounts]
+settlement = {self.settlement}
+in_doubt = {self.in_doubt}
+suspense = {self.suspense}
+[transport]
+{self.transport_settings}
+[[user]]
+name = "clerk"
+token_sha256 = "{hashlib.sha256(TOKEN.encode()).hexdigest()}"
+roles = ["payments", "compliance"]
+{extra}
+""")
+            self.processes.append(self.spawn(instance))
+            self.get("/v1/status")
+
+    def spawn(self, instance: int) -> subprocess.Popen[bytes]:
+        with (self.directory / "log").open("a") as log:
+            return subprocess.Popen([self.program, "--config", self.directory / f"{instance}.toml"], stdout=log, stderr=log)
+
+    def kill(self) -> None:
+        """Kills the instance that responded last, and starts it again."""
+        instance = self.active
+        old = self.processes[instance]
+        self.check_running()
+        old.kill()
+        old.wait()
+        self.processes[instance] = self.spawn(instance)
+
+    def check_running(self) -> None:
+        for process in self.processes:
+            if process.poll() not in (None, -signal.SIGKILL):
+                raise Failure(f"fen-interbank exited with {process.returncode}:\n{(self.directory / 'log').read_text()[-2000:]}")
+
+    def stop(self) -> None:
+        self.is_stopped = True
+        for process in self.processes:
+            process.kill()
+            process.wait()
+
+    def number(self, account: int) -> str:
+        return str(account) if self.scheme.is_fednow else iban(BANK_CODE, account)
+
+    def order(self, order_id: str, account: int, cents: int, creditor_account: str) -> Json:
+        return {
+            "id": order_id,
+            "end_to_end_id": order_id,
+            "amount": f"{cents // 100}.{cents % 100:02}",
+            "debtor": {"name": "Zoë Müller", "account": self.number(account)},
+            "creditor": {"name": "Åsa Öberg & Söhne", "account": creditor_account, "bank": self.scheme.other_bank},
+            "remittance": f"invoice <{order_id}>",
+        }
+
+    def call(self, method: str, path: str, body: object = None) -> tuple[int, Any]:
+        """Retries until an active instance responds. Every request is idempotent."""
+        deadline = time.monotonic() + TIMEOUT_SECONDS
+        headers = {"authorization": f"Bearer {TOKEN}", "content-type": "application/json"}
+        payload = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
+        instance, problem = self.active, ""
+        while time.monotonic() < deadline and not self.is_stopped:
+            new = http.client.HTTPConnection("127.0.0.1", self.port + instance, timeout=TIMEOUT_SECONDS)
+            connection = vars(self.connections).setdefault(str(instance), new)
+            try:
+                connection.request(method, path, payload, headers)
+                response = connection.getresponse()
+                data = response.read()
+                if response.status == 500:
+                    raise Failure(f"{method} {path}: internal error: {data!r}")
+                result = json.loads(data) if response.status < 500 else None
+                if result is not None and not (path == "/v1/status" and result.get("active") is False):
+                    self.active = instance
+                    return response.status, result
+                problem = f"{response.status} {data!r}"
+            except (OSError, http.client.HTTPException) as error:
+                problem = str(error)
+                connection.close()
+            self.check_running()
+            instance = (instance + 1) % len(self.processes)
+            time.sleep(0.05)
+        raise Failure(f"{method} {path}: no response: {problem}")
+
+    def get(self, path: str) -> Any:
+        status, result = self.call("GET", path)
+        if status != 200:
+            raise Failure(f"GET {path}: {status} {result}")
+        return result
+
+    def payments(self, name: str) -> Iterator[Json]:
+        after = ""
+        while page := self.get(f"/v1/payments?list={name}&limit=2000{after}")["payments"]:
+            yield from page
+            after = f"&after={page[-1]['id']}"
+
+    def is_idle(self) -> bool:
+        status = self.get("/v1/status")
+        return not any(status[key] for key in ("open", "in_doubt", "owed", "inbox", "outbox"))

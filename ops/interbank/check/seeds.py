@@ -1,0 +1,191 @@
+#!/usr/bin/env python3
+"""Runs seeded payment scenarios against the test clearing house while the program and the nodes are killed.
+
+Seeds run in waves on one cluster. A seed's number selects its scheme, its payments and the faults of its messages. In each
+wave, every scheme's program is killed twice and one node once. The wave then runs until nothing is in flight, and the
+ledger is compared with the clearing house. Timing changes which payments settle, but never the verdict.
+"""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import dataclasses
+import functools
+import itertools
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+from collections import Counter
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import scenario
+import schemas
+from bank import TIMEOUT_SECONDS, Cluster, Failure, Interbank, default_port
+from scenario import Lane
+
+# isort: split
+from network import Timers
+from schemes import SCHEMES
+
+WINDOW_SECONDS = 6
+"""The time over which a wave's payments and kills are spread."""
+
+
+class Run:
+    def __init__(self, arguments: argparse.Namespace, work: Path, cleanup: contextlib.ExitStack) -> None:
+        self.arguments, self.timers = arguments, Timers()
+        self.cluster = Cluster(arguments.fen, work, arguments.port, arguments.shards, cleanup)
+        self.validated: Counter[str] = Counter()
+        self.kills: Counter[str] = Counter()
+        self.lanes: list[Lane] = []
+        for index, scheme in enumerate(SCHEMES.values()):
+            if scheme.cycle_seconds:
+                scheme = dataclasses.replace(scheme, cycle_seconds=scenario.CYCLE_SECONDS)
+            else:
+                scheme = dataclasses.replace(scheme, answer_seconds=scenario.ANSWER_SECONDS)
+            pool = ThreadPoolExecutor(16)
+            cleanup.callback(pool.shutdown, cancel_futures=True)
+            bank = Interbank(arguments.program, work / scheme.name, scheme, arguments.port + 10 + 4 * index)
+            if scheme.is_fednow:
+                bank.use_https()
+            bank.start(self.cluster, scenario.profile(scheme.name), 1 if scheme.cycle_seconds else 2, cleanup)
+            self.lanes.append(Lane(self.cluster, bank, self.timers, pool))
+
+    def pump(self, what: str, holds: Callable[[], object]) -> None:
+        """Runs the clearing houses until the condition holds."""
+        deadline = time.monotonic() + self.arguments.timeout
+        while True:
+            for lane in self.lanes:
+                lane.poll()
+            self.timers.run_due()
+            if holds():
+                return
+            if time.monotonic() > deadline:
+                stuck = [
+                    (lane.bank.get("/v1/status"), list(itertools.islice(lane.bank.payments("open"), 3))) for lane in self.lanes
+                ]
+                raise Failure(f"timed out waiting until {what}; {len(self.timers.heap)} timers; {stuck}")
+            time.sleep(0.01)
+
+    def is_quiet(self) -> bool:
+        """Returns whether no message is in flight. Only a message or a timer can start work, so this state lasts."""
+        if self.timers.heap or not all(lane.is_house_idle() for lane in self.lanes):
+            return False
+        time.sleep(0.05)
+        received = sum(len(lane.from_bank) for lane in self.lanes)
+        if not all(lane.bank.is_idle() for lane in self.lanes):
+            return False
+        for lane in self.lanes:
+            lane.poll()
+        return received == sum(len(lane.from_bank) for lane in self.lanes)
+
+    def settle_one_each_way(self) -> None:
+        """Retries until each scheme has settled payments in both directions, so that a run cannot pass by rejecting all."""
+        for lane in self.lanes:
+            self.cluster.open_accounts(lane.bank.scheme.currency, {lane.bank.port: 1_000_000})
+        for attempt in range(50):
+            missing = [lane for lane in self.lanes if len({item.is_from_bank for item in lane.house.settled}) < 2]
+            if not missing:
+                return
+            for lane in missing:
+                order = lane.bank.order(f"first-{attempt}", lane.bank.port, 1234, lane.house.other_account)
+                lane.later(0, functools.partial(lane.submit, order))
+                lane.house.pay(f"first-in-{attempt}", lane.bank.number(lane.bank.port), 567)
+            self.pump("the first payments have ended", self.is_quiet)
+        raise Failure("no payment settles, even without faults")
+
+    def kill_program(self, lane: Lane) -> None:
+        lane.bank.kill()
+        self.kills["program"] += 1
+
+    def kill_node(self, node: int) -> None:
+        self.cluster.kill(node)
+        self.kills["node"] += 1
+
+    def wave(self, numbers: range) -> list[str]:
+        rng = random.Random(f"kills {numbers.start}")
+        for index, lane in enumerate(self.lanes):
+            lane.prepare([number for number in numbers if number % len(self.lanes) == index])
+        for lane in self.lanes:
+            lane.schedule(WINDOW_SECONDS)
+            for start in (0, WINDOW_SECONDS / 2):
+                self.timers.after(start + rng.uniform(0.5, WINDOW_SECONDS / 2 + 1), functools.partial(self.kill_program, lane))
+        self.timers.after(rng.uniform(0.3, 1) * WINDOW_SECONDS, functools.partial(self.kill_node, rng.randint(1, 3)))
+        end = time.monotonic() + WINDOW_SECONDS + 2 * scenario.ANSWER_SECONDS
+        self.pump("all payments have started", lambda: time.monotonic() > end)
+        for lane in self.lanes:
+            lane.cover_debts()
+        self.pump("nothing is in flight or in doubt", self.is_quiet)
+
+        problems = []
+        for lane in self.lanes:
+            problems += lane.verify() + lane.reconcile(self.pump)
+            if self.arguments.iso20022:
+                problems += schemas.validate(self.arguments.iso20022 / "xsd", lane.from_bank, self.validated)
+            lane.from_bank.clear()
+        return problems
+
+    def report(self) -> None:
+        phases: Counter[str] = Counter()
+        for lane in self.lanes:
+            for payment in lane.bank.payments("all"):
+                phases.update({event.get("phase") for event in payment["history"]} - {None})
+        for title, counts in (
+            ("outcomes", sum((lane.outcomes for lane in self.lanes), Counter[str]())),
+            ("phases reached", phases),
+            ("messages", sum((lane.network.faults for lane in self.lanes), Counter[str]())),
+            ("kills", self.kills),
+            ("valid by xmllint", self.validated),
+        ):
+            print(f"{title}: " + (", ".join(f"{count} {name}" for name, count in sorted(counts.items())) or "none"))
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--fen", type=Path, required=True, help="the program fen")
+    parser.add_argument("--program", type=Path, help="the program fen-interbank (default: next to fen)")
+    parser.add_argument("--iso20022", type=Path, metavar="DIRECTORY", help="validate messages against DIRECTORY/xsd")
+    parser.add_argument("--seeds", type=int, default=12, help="how many seeds to run (default: 12)")
+    parser.add_argument("--from", dest="first", type=int, default=1, help="the first seed (default: 1)")
+    parser.add_argument(
+        "--wave", type=int, default=100, choices=range(1, 501), metavar="N", help="seeds at a time (default: 100)"
+    )
+    parser.add_argument("--shards", type=int, default=1)
+    parser.add_argument("--port", type=int, default=default_port(), help="the first of 200 loopback ports")
+    parser.add_argument("--timeout", type=float, default=TIMEOUT_SECONDS, help="seconds after which a wave counts as stuck")
+    arguments = parser.parse_args()
+    arguments.program = arguments.program or arguments.fen.with_name("fen-interbank")
+    return arguments
+
+
+def main() -> None:
+    arguments, started = parse_arguments(), time.monotonic()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    work = Path(tempfile.mkdtemp(prefix="fen-interbank-seeds-"))
+    end = arguments.first + arguments.seeds
+    try:
+        with contextlib.ExitStack() as cleanup:
+            run = Run(arguments, work, cleanup)
+            run.settle_one_each_way()
+            for start in range(arguments.first, end, arguments.wave):
+                numbers = range(start, min(start + arguments.wave, end))
+                print(f"{time.monotonic() - started:4.0f} s: --from {numbers.start} --seeds {len(numbers)}", flush=True)
+                if problems := run.wave(numbers):
+                    raise Failure(f"{len(problems)} problems:\n" + "\n".join(problems[:20]))
+            run.report()
+    except Failure as failure:
+        sys.exit(f"failed: {failure}\nThe logs and the state are in {work}.")
+    shutil.rmtree(work)
+    print(
+        f"{arguments.seeds} seeds passed in {time.monotonic() - started:.0f} s: equal totals, no payment twice, nothing in doubt"
+    )
+
+
+if __name__ == "__main__":
+    main()
