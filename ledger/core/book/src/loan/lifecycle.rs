@@ -14,6 +14,9 @@
 //! **Out of scope.** Accounts and postings (they are derived from the difference between two states),
 //! rejecting an event because of the borrower's balance, and any clock.
 //!
+//! This file has the state and dispatches the events. The rules are in `pay.rs`, `charges.rs`, `overpayment.rs`,
+//! `reschedule.rs`, `restructure.rs` and `losses.rs`.
+//!
 //! Tested against published scenarios of other engines in `tests/lives`.
 
 use super::allocation::InAdvance;
@@ -437,37 +440,6 @@ impl<'a> LoanLifecycle<'a> {
         self.charged_off.map_or(day, |charged_off| charged_off.on.min(day))
     }
 
-    /// Accrues penalty interest and late fees on overdue amounts up to a day.
-    fn accrue_late_charges_to(&mut self, to: Day) {
-        if to > self.penalties_accrued_to {
-            if self.contract.penalty_multiple.is_some() {
-                self.accrue_penalty_interest(to);
-            }
-            self.charge_late_fees(to);
-            self.penalties_accrued_to = to;
-            let is_late = self.overdue_since(to).is_some();
-            if let Some(probation) = self.watched.as_mut().filter(|_| is_late) {
-                probation.since = to;
-            }
-        }
-    }
-
-    /// Charges the late fee, once, on each instalment that has been overdue for the product's number of days.
-    fn charge_late_fees(&mut self, to: Day) {
-        let Some(late) = self.contract.fees.late else { return };
-        let rounding = &self.contract.terms.rounding;
-        for row in &mut self.rows {
-            let charged_from = row.due_on.plus_days(i64::from(late.after_days));
-            let outstanding = row.outstanding();
-            let base = outstanding.principal + outstanding.interest;
-            let is_late = charged_from.is_some_and(|day| day <= to) && base.is_positive();
-            if row.kind == RowKind::Instalment && is_late && !row.has_late_fee {
-                row.due.fees += late.rule.of(base, rounding);
-                row.has_late_fee = true;
-            }
-        }
-    }
-
     /// Withholds from a draw its down payment, if the product requires that, and its fee, which gets its own
     /// row.
     fn withhold(&mut self, drawn: Money, on: Day) -> Parts {
@@ -495,197 +467,6 @@ impl<'a> LoanLifecycle<'a> {
         withheld
     }
 
-    pub(super) fn add_overpaid(&mut self, rest: Money, on: Day) {
-        if rest.is_positive() {
-            self.overpaid += rest;
-            // The current event's effect is pushed later and will have this index.
-            self.overpaid_from.push((self.effects.len(), on, rest));
-        }
-    }
-
-    /// Uses the overpaid balance to pay newly owed amounts on a day.
-    fn use_overpaid(&mut self, on: Day) -> Parts {
-        let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
-        if self.overpaid.is_positive() {
-            self.overpaid = self.repay(self.overpaid, on, self.contract.in_advance, &mut used);
-        }
-        used.parts
-    }
-
-    /// Uses the overpaid balance to pay newly owed amounts, dating each part on the day it was originally
-    /// paid.
-    fn use_overpaid_by_origin(&mut self) {
-        let origins = core::mem::take(&mut self.overpaid_from);
-        for (index, on, amount) in origins {
-            let available = amount.min(self.overpaid);
-            let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
-            let rest = self.pay(available, on, self.contract.in_advance, &mut used);
-            self.overpaid -= available - rest;
-            if let Some(effect) = self.effects.get_mut(index) {
-                effect.parts += used.parts;
-                effect.overpaid -= available - rest;
-            }
-            if rest.is_positive() {
-                self.overpaid_from.push((index, on, rest));
-            }
-        }
-    }
-
-    fn charge(&mut self, event: EventId, kind: ChargeKind, amount: Money, due_on: Day) {
-        let index = self.row_for_charge(due_on);
-        let Some(row) = self.rows.get_mut(index) else { return };
-        row.due[component_of(kind)] += amount;
-        let row_key = row.key;
-        self.charges.push(Charged { event, kind, amount, waived: Money::ZERO, due_on, row_key });
-    }
-
-    /// Returns the index of the first instalment due on or after a day. After the last instalment, returns
-    /// the extra row, moved to that day.
-    fn row_for_charge(&mut self, due_on: Day) -> usize {
-        let accepts_charges = |row: &Row| matches!(row.kind, RowKind::Instalment | RowKind::Extra);
-        if let Some(index) = self.rows.iter().position(|row| accepts_charges(row) && row.due_on >= due_on) {
-            return index;
-        }
-        self.extra_row(due_on)
-    }
-
-    /// Returns the index of the extra row, making it due no earlier than `due_on`.
-    fn extra_row(&mut self, due_on: Day) -> usize {
-        let last = self.rows.iter().rposition(|row| row.kind == RowKind::Extra);
-        if let Some(row) = last.and_then(|index| self.rows.get_mut(index)) {
-            row.due_on = row.due_on.max(due_on);
-        } else {
-            let from = self.rows.last().map_or(due_on, |row| row.due_on);
-            let row = Row::new(self.next_key(), RowKind::Extra, from, due_on);
-            self.rows.push(row);
-        }
-        self.sort_rows();
-        self.rows.iter().rposition(|row| row.kind == RowKind::Extra).unwrap_or(0)
-    }
-
-    fn waive(&mut self, event: EventId) -> Result<Parts, LoanStatus> {
-        let unpaid = self.charge_unpaid(event).ok_or(LoanStatus::ChargeNotFound)?;
-        let charged = self.charges.iter_mut().find(|charged| charged.event == event);
-        let charged = charged.ok_or(LoanStatus::ChargeNotFound)?;
-        let component = component_of(charged.kind);
-        let row = self.rows.iter_mut().find(|row| row.key == charged.row_key);
-        let row = row.ok_or(LoanStatus::ChargeNotFound)?;
-        let waived = unpaid.min(row.outstanding()[component].or_zero());
-        charged.waived += waived;
-        let parts = Parts::of(component, waived);
-        row.waived += parts;
-        let key = row.key;
-        self.record_waived_penalty(key, parts.penalties);
-        Ok(parts)
-    }
-
-    /// Waives fees or penalties in due date order, regardless of which charge they came from.
-    fn forgive(&mut self, kind: ChargeKind, amount: Money) -> Result<Parts, LoanStatus> {
-        let component = component_of(kind);
-        if amount > self.outstanding()[component] {
-            return Err(LoanStatus::ExceedsOwed);
-        }
-        let mut rest = amount;
-        for index in 0..self.rows.len() {
-            let Some(row) = self.rows.get_mut(index) else { continue };
-            let part = row.outstanding()[component].or_zero().min(rest);
-            row.waived[component] += part;
-            rest -= part;
-            let key = row.key;
-            self.record_waived_penalty(key, Parts::of(component, part).penalties);
-        }
-        Ok(Parts::of(component, amount - rest))
-    }
-
-    /// Returns the unpaid part of a charge. Charges of the same row and kind are paid in due date order.
-    pub fn charge_unpaid(&self, event: EventId) -> Option<Money> {
-        let target = self.charges.iter().find(|charged| charged.event == event)?;
-        let row = self.rows.iter().find(|row| row.key == target.row_key)?;
-        let scheduled_fee = if target.kind == ChargeKind::Fee { row.fee_planned } else { Money::ZERO };
-        let mut paid = (row.paid[component_of(target.kind)] - scheduled_fee).or_zero();
-        let mut peers: Vec<&Charged> = self
-            .charges
-            .iter()
-            .filter(|charged| charged.row_key == target.row_key && charged.kind == target.kind)
-            .collect();
-        peers.sort_by_key(|charged| charged.due_on);
-        for charged in peers {
-            let owed = charged.amount - charged.waived;
-            let covered = paid.min(owed);
-            paid -= covered;
-            if charged.event == event {
-                return Some(owed - covered);
-            }
-        }
-        None
-    }
-
-    /// Returns money to the borrower, first from the overpaid balance and then as principal of that day's
-    /// instalment. Returns the amount that became principal.
-    fn credit(&mut self, amount: Money, on: Day) -> Money {
-        let repaid = amount.min(self.overpaid);
-        self.overpaid -= repaid;
-        let new_principal = amount - repaid;
-        if !new_principal.is_positive() {
-            return Money::ZERO;
-        }
-        let index = self.row_for_credit(on);
-        if let Some(row) = self.rows.get_mut(index) {
-            row.due.principal += amount;
-            row.credited += amount;
-            // A row that is already overpaid absorbs less than the amount offered. The rest stays in the
-            // overpaid balance.
-            self.overpaid += repaid - row.pay(Component::Principal, repaid, on);
-        }
-        self.movements.push((on, -new_principal));
-        new_principal
-    }
-
-    /// Returns the index of the first instalment due after a day, or of the last one if it is due on that
-    /// day, or else of the extra row.
-    fn row_for_credit(&mut self, on: Day) -> usize {
-        let instalment = |row: &Row| row.kind == RowKind::Instalment;
-        if let Some(index) = self.rows.iter().position(|row| instalment(row) && row.due_on > on) {
-            return index;
-        }
-        let has_extra = self.rows.iter().any(|row| row.kind == RowKind::Extra);
-        match self.rows.iter().rposition(|row| instalment(row) && row.due_on == on) {
-            Some(index) if !has_extra => index,
-            Some(_) | None => self.extra_row(on),
-        }
-    }
-
-    /// Charges off the loan, and returns the outstanding amounts.
-    fn charge_off(&mut self, on: Day) -> Parts {
-        let mut outstanding = self.outstanding();
-        let mut paid: Parts = self.rows.iter().map(|row| row.paid).sum();
-        if self.event_behaviour.charges_off_net_of_advance_interest() {
-            let unearned: Money =
-                self.unearned_interest_by_row(on).into_iter().map(|(_, amount)| amount).sum();
-            let applied = unearned.min(outstanding.principal).or_zero();
-            paid.interest -= applied;
-            paid.principal += applied;
-            outstanding.principal -= applied;
-        }
-        let credited = self.rows.iter().map(|row| row.credited).sum();
-        self.charged_off = Some(ChargedOff { on, outstanding, paid, credited });
-        self.outstanding()
-    }
-
-    fn write_off(&mut self, on: Day) -> Parts {
-        self.apply_unearned_interest(on);
-        let owed = self.owed_on_settlement(on);
-        self.owed_at_write_off = owed.total();
-        let mut parts = Parts::ZERO;
-        for row in &mut self.rows {
-            let outstanding = row.outstanding();
-            row.written_off += outstanding;
-            parts += outstanding;
-        }
-        self.written_off_on = Some(on);
-        if self.event_behaviour.writes_off_amount_owed() { owed } else { parts }
-    }
-
     /// Returns whether only full prepayment is allowed.
     pub(super) fn must_settle_in_full(&self) -> bool {
         self.contract.prepayment == Prepayment::FullSettlementOnly
@@ -697,63 +478,6 @@ impl<'a> LoanLifecycle<'a> {
     }
 }
 
-/// Returns the component that a kind of charge belongs to.
-pub(super) const fn component_of(kind: ChargeKind) -> Component {
-    match kind {
-        ChargeKind::Fee => Component::Fee,
-        ChargeKind::Penalty => Component::Penalty,
-    }
-}
-
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::LoanLifecycle as Life;
-
-/// The recognised interest of a row, and the parts of it that are unpaid, waived and written off.
-pub(super) struct Recognised {
-    pub(super) earned: Money,
-    pub(super) unpaid: Money,
-    pub(super) waived: Money,
-    pub(super) written_off: Money,
-}
-
-/// See [`Recognised`].
-pub(super) fn recognised(row: &Row, until: Day) -> Recognised {
-    let (paid, waived) = (row.paid.interest, row.waived.interest);
-    if row.due_on <= until {
-        Recognised {
-            earned: row.due.interest,
-            unpaid: row.outstanding().interest,
-            waived,
-            written_off: row.written_off.interest,
-        }
-    } else {
-        Recognised { earned: paid + waived, unpaid: Money::ZERO, waived, written_off: Money::ZERO }
-    }
-}
-
-/// Returns a loan's income up to a date: interest billed or paid, and fees and penalties charged.
-pub(super) fn earned(state: &LoanLifecycle<'_>, until: Day) -> Parts {
-    let interest = state.rows.iter().map(|row| recognised(row, until).earned).sum();
-    let due: Parts = state.rows.iter().map(|row| row.due).sum();
-    let deferred = fees_deferred(state, until);
-    Parts {
-        principal: Money::ZERO,
-        interest,
-        fees: due.fees - deferred.0 - deferred.1,
-        penalties: due.penalties,
-    }
-}
-
-pub(super) fn fees_deferred(state: &LoanLifecycle<'_>, until: Day) -> (Money, Money) {
-    state
-        .rows
-        .iter()
-        .map(|row| row.fees_deferred(until))
-        .fold((Money::ZERO, Money::ZERO), |sum, row| (sum.0 + row.0, sum.1 + row.1))
-}
-
-/// Returns the amount billed to the subsidy provider for the interest of rows due by a date.
-pub(super) fn subsidised(state: &LoanLifecycle<'_>, until: Day) -> Money {
-    state.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
-}

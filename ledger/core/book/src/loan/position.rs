@@ -8,11 +8,10 @@
 use super::accrual;
 use super::classes::{Class, Watch};
 use super::control::{Position, Role};
-use super::lifecycle::subsidised;
 use super::lifecycle::{ChargedOff, LoanLifecycle};
-use super::lifecycle::{Recognised, earned, fees_deferred};
 use super::money::{Money, Parts};
 use super::product::Product;
+use super::recognition::{Recognised, earned, fees_deferred, subsidised};
 use super::row::{Row, RowKind};
 use super::share::{self, split};
 use fen_terms::Day;

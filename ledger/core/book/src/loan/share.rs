@@ -13,10 +13,10 @@
 use super::classes::Classes;
 use super::control::{Position, Role};
 use super::lifecycle::LoanLifecycle;
-use super::lifecycle::subsidised;
 use super::money::Money;
 use super::product::{Funder, Product};
 pub use super::rational::share_of;
+use super::recognition::subsidised;
 use fen_terms::Day;
 
 /// Returns the funders' shares of a total, in list order. The remainder is the bank's.

@@ -9,8 +9,9 @@
 //! The marks store days because the threshold belongs to the product, which the fold does not read.
 
 use super::classes::Classes;
-use super::lifecycle::{LoanLifecycle, Recognised, recognised};
+use super::lifecycle::LoanLifecycle;
 use super::money::Money;
+use super::recognition::{Recognised, recognised};
 use super::row::{Row, RowKind};
 use fen_terms::Day;
 use std::collections::BTreeMap;

@@ -2,8 +2,9 @@
 
 use super::SalePrice;
 use crate::loan::control::{Position, Role};
-use crate::loan::lifecycle::{LoanLifecycle, Sold, earned, fees_deferred, recognised};
+use crate::loan::lifecycle::{LoanLifecycle, Sold};
 use crate::loan::money::Money;
+use crate::loan::recognition::{earned, fees_deferred, recognised};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {

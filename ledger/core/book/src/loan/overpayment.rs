@@ -1,0 +1,79 @@
+//! The overpaid balance, and money that returns to the borrower as a refund or a chargeback.
+
+use super::lifecycle::{Effect, LoanLifecycle};
+use super::money::{Component, Money, Parts};
+use super::row::{Row, RowKind};
+use fen_terms::Day;
+
+impl LoanLifecycle<'_> {
+    pub(super) fn add_overpaid(&mut self, rest: Money, on: Day) {
+        if rest.is_positive() {
+            self.overpaid += rest;
+            // The current event's effect is pushed later and will have this index.
+            self.overpaid_from.push((self.effects.len(), on, rest));
+        }
+    }
+
+    /// Uses the overpaid balance to pay newly owed amounts on a day.
+    pub(super) fn use_overpaid(&mut self, on: Day) -> Parts {
+        let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+        if self.overpaid.is_positive() {
+            self.overpaid = self.repay(self.overpaid, on, self.contract.in_advance, &mut used);
+        }
+        used.parts
+    }
+
+    /// Uses the overpaid balance to pay newly owed amounts, dating each part on the day it was originally
+    /// paid.
+    pub(super) fn use_overpaid_by_origin(&mut self) {
+        let origins = core::mem::take(&mut self.overpaid_from);
+        for (index, on, amount) in origins {
+            let available = amount.min(self.overpaid);
+            let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+            let rest = self.pay(available, on, self.contract.in_advance, &mut used);
+            self.overpaid -= available - rest;
+            if let Some(effect) = self.effects.get_mut(index) {
+                effect.parts += used.parts;
+                effect.overpaid -= available - rest;
+            }
+            if rest.is_positive() {
+                self.overpaid_from.push((index, on, rest));
+            }
+        }
+    }
+
+    /// Returns money to the borrower, first from the overpaid balance and then as principal of that day's
+    /// instalment. Returns the amount that became principal.
+    pub(super) fn credit(&mut self, amount: Money, on: Day) -> Money {
+        let repaid = amount.min(self.overpaid);
+        self.overpaid -= repaid;
+        let new_principal = amount - repaid;
+        if !new_principal.is_positive() {
+            return Money::ZERO;
+        }
+        let index = self.row_for_credit(on);
+        if let Some(row) = self.rows.get_mut(index) {
+            row.due.principal += amount;
+            row.credited += amount;
+            // A row that is already overpaid absorbs less than the amount offered. The rest stays in the
+            // overpaid balance.
+            self.overpaid += repaid - row.pay(Component::Principal, repaid, on);
+        }
+        self.movements.push((on, -new_principal));
+        new_principal
+    }
+
+    /// Returns the index of the first instalment due after a day, or of the last one if it is due on that
+    /// day, or else of the extra row.
+    fn row_for_credit(&mut self, on: Day) -> usize {
+        let instalment = |row: &Row| row.kind == RowKind::Instalment;
+        if let Some(index) = self.rows.iter().position(|row| instalment(row) && row.due_on > on) {
+            return index;
+        }
+        let has_extra = self.rows.iter().any(|row| row.kind == RowKind::Extra);
+        match self.rows.iter().rposition(|row| instalment(row) && row.due_on == on) {
+            Some(index) if !has_extra => index,
+            Some(_) | None => self.extra_row(on),
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! The income that a loan has earned by a date: interest once it is billed or paid, and fees and penalties once
+//! they are charged.
+
+use super::lifecycle::LoanLifecycle;
+use super::money::{Money, Parts};
+use super::row::Row;
+use fen_terms::Day;
+
+/// The recognised interest of a row, and the parts of it that are unpaid, waived and written off.
+pub(super) struct Recognised {
+    pub(super) earned: Money,
+    pub(super) unpaid: Money,
+    pub(super) waived: Money,
+    pub(super) written_off: Money,
+}
+
+/// See [`Recognised`].
+pub(super) fn recognised(row: &Row, until: Day) -> Recognised {
+    let (paid, waived) = (row.paid.interest, row.waived.interest);
+    if row.due_on <= until {
+        Recognised {
+            earned: row.due.interest,
+            unpaid: row.outstanding().interest,
+            waived,
+            written_off: row.written_off.interest,
+        }
+    } else {
+        Recognised { earned: paid + waived, unpaid: Money::ZERO, waived, written_off: Money::ZERO }
+    }
+}
+
+/// Returns a loan's income up to a date: interest billed or paid, and fees and penalties charged.
+pub(super) fn earned(state: &LoanLifecycle<'_>, until: Day) -> Parts {
+    let interest = state.rows.iter().map(|row| recognised(row, until).earned).sum();
+    let due: Parts = state.rows.iter().map(|row| row.due).sum();
+    let deferred = fees_deferred(state, until);
+    Parts {
+        principal: Money::ZERO,
+        interest,
+        fees: due.fees - deferred.0 - deferred.1,
+        penalties: due.penalties,
+    }
+}
+
+pub(super) fn fees_deferred(state: &LoanLifecycle<'_>, until: Day) -> (Money, Money) {
+    state
+        .rows
+        .iter()
+        .map(|row| row.fees_deferred(until))
+        .fold((Money::ZERO, Money::ZERO), |sum, row| (sum.0 + row.0, sum.1 + row.1))
+}
+
+/// Returns the amount billed to the subsidy provider for the interest of rows due by a date.
+pub(super) fn subsidised(state: &LoanLifecycle<'_>, until: Day) -> Money {
+    state.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
+}
