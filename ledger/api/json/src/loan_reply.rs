@@ -114,6 +114,8 @@ responses! {
             = loan.given_up.as_ref().map(|given_up| given_up.parts.to_response()),
         recovered: Option<Minor> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.recovered.to_response()),
+        /// The amount that the borrower of a written-off loan still owes.
+        recoverable: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
         /// The reference of a floating rate, in percent a year.
         reference_rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = None,
         /// The margin over the reference rate, in percentage points. It may be negative.
@@ -170,6 +172,7 @@ impl LoanResponse {
         let (view, pricing) = (loans.view(id, accounts)?, loans.pricing(id, accounts)?);
         Some(Self {
             rate_since: loans.rate_since(id, accounts).map(|day| day.to_string()),
+            recoverable: loans.recoverable(id, accounts).to_response(),
             reference_rate: pricing.reference.map(|rate| rate.to_string()),
             margin: pricing.margin.map(|margin| margin.to_string()),
             unearned_fee: pricing.unearned_fee.to_response(),

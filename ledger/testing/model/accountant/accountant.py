@@ -10,6 +10,7 @@ of the manual, calculated here in exact fractions. `--life` selects a scenario:
     loans         schedules, arrears, charges, funders, subsidies, losses, sales (lending.py)
     by-day        loans with daily interest, rate changes and further draws (by_day.py)
     rescheduled   late borrowers with moved due dates, advance payments and subsidies (rescheduled.py)
+    workout       waivers, negotiated settlements, sale prices, repricing and amortised fees (workout.py)
     late          backdated loan payments (late_payments.py)
     claims        receivables that the bank buys
     limits        customers' payment limits
@@ -40,6 +41,7 @@ from portfolio import Portfolio
 from rescheduled import Rescheduled
 from spending import Spending, WrongLimit
 from value_days import ValueDays
+from workout import Workout
 
 SEEDS = Path(__file__).with_name("seeds.txt")
 
@@ -62,6 +64,7 @@ LIVES: dict[str, Callable[[str, int], None]] = {
     "loans": lambda fen, seed: Portfolio(fen, seed).run(),
     "by-day": lambda fen, seed: ByDay(fen, seed).run(),
     "rescheduled": lambda fen, seed: Rescheduled(fen, seed).run(),
+    "workout": lambda fen, seed: Workout(fen, seed).run(),
     "late": lambda fen, seed: LatePayments(fen, seed).run(),
     "claims": lambda fen, seed: Trade(fen, seed).run(),
     "limits": spend,
@@ -71,7 +74,7 @@ ROUND = ["deposits", "loans", "certificates", "value-days", "deposits", "loans",
 """A general ledger takes as long as some ten of these, and comes once in so many rounds."""
 ROUNDS_A_LEDGER = 4
 # The scenarios that follow only some rounds, by the number of the round.
-OCCASIONAL = {0: ["ledger"], 3: ["rescheduled"] * 4}
+OCCASIONAL = {0: ["ledger"], 3: ["rescheduled"] * 4 + ["workout"] * 4}
 
 
 def kept() -> Iterator[tuple[str, int]]:

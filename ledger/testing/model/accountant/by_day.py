@@ -137,6 +137,10 @@ class ByDay:
                 wrong = f"{self.day}: {float(figure):.2f} {name}, the accrued cost is {float(self.cost):.2f}"
                 raise Wrong(f"{wrong}; {self.story}, {self.terms}")
 
+    def is_open(self, loan: dict[str, Any]) -> bool:
+        """Returns whether the borrower still owes the bank anything."""
+        return int(loan["payoff"]) > 0
+
     def run(self) -> None:
         """Runs until the loan is settled or long overdue."""
         books = Books(self.fen)
@@ -152,7 +156,7 @@ class ByDay:
             self.draw(books, annual_rate=f"{float(self.rate):.2f}")
             loan = told()
             end = min(date.fromisoformat(due_days(loan)[-1]) + 50 * DAY, self.day + 300 * DAY)
-            while self.day < end and int(loan["payoff"]):
+            while self.day < end and self.is_open(loan):
                 before = loan
                 self.next_action(books, loan)
                 loan = told()

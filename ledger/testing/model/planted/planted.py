@@ -4,7 +4,8 @@
 All mutations of `faults.toml` are written into one copy of the tree, `target/planted`, which is built once with its tests.
 FEN_PLANTED enables one of them. Then each detector runs: the independent accountant, for at most --seconds; the golden
 scripts; and the table tests of the book and of deposits. Exits 1 if a mutation survives, or if a detector fails without a
-mutation. `--first` stops at the first detector that fails.
+mutation. `--first` stops at the first detector that fails. A mutation that names an `invariant` has one detector only:
+random loan events, which must violate that invariant.
 
 `--plant FOLDER` only writes the mutations into an existing copy, and `--built FOLDER` uses a copy that is already built.
 `--check` only verifies that each mutation's site still exists.
@@ -31,6 +32,8 @@ TESTS = {
     "golden scripts": ("fen-script", "scripts", "ledger/testing/script"),
     "tables": ("fen-book", "all", "ledger/core/book"),
 }
+INVARIANTS = ("fen-script", "loan_fuzz", "ledger/testing/script")
+LOAN_SEEDS = "2000000..2000400"
 SWITCH = """
 /// One of two values: the wrong one while the variable `FEN_PLANTED` names its fault.
 pub(crate) fn planted_fault<T>(name: &str, wrong: T, right: T) -> T {
@@ -79,7 +82,7 @@ def plant(folder: Path) -> None:
 def build(folder: Path) -> None:
     """Builds the program and the tests."""
     subprocess.run(["cargo", "build", "--locked", "--package", "fen"], cwd=folder, check=True)
-    for package, test, _ in TESTS.values():
+    for package, test, _ in [*TESTS.values(), INVARIANTS]:
         subprocess.run(["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run"], cwd=folder, check=True)
 
 
@@ -90,13 +93,29 @@ class Detector:
     name: str
     command: list[str]
     folder: Path
+    evidence: str = ""
+    """Text that the error output must contain."""
 
     def detects(self, fault: str) -> bool:
         """Returns whether the suite fails with a mutation enabled."""
-        done = subprocess.run(
-            self.command, cwd=self.folder, capture_output=True, check=False, env={**os.environ, "FEN_PLANTED": fault}
-        )
-        return done.returncode != 0
+        env = {**os.environ, "FEN_PLANTED": fault, "FEN_LOAN_SEEDS": LOAN_SEEDS}
+        done = subprocess.run(self.command, cwd=self.folder, capture_output=True, check=False, env=env)
+        return done.returncode != 0 and self.evidence.encode() in done.stderr
+
+
+def test_program(folder: Path, package: str, test: str) -> str:
+    """Returns the path of a test binary."""
+    options = ["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run", "--message-format=json"]
+    output = subprocess.run(options, cwd=folder, capture_output=True, text=True, check=True).stdout.splitlines()
+    programs: list[str] = [message["executable"] for message in map(json.loads, output) if message.get("executable")]
+    return programs[-1]
+
+
+def invariant_detector(folder: Path, invariant: str) -> Detector:
+    """Returns the detector that runs random loan events. With an empty name, any violation counts."""
+    package, test, directory = INVARIANTS
+    command = [test_program(folder, package, test), "--nocapture", "invariants_hold_after_random_events"]
+    return Detector(f"invariant {invariant}".strip(), command, folder / directory, f": {invariant}")
 
 
 def detectors(folder: Path, seconds: int) -> list[Detector]:
@@ -111,11 +130,8 @@ def detectors(folder: Path, seconds: int) -> list[Detector]:
     ]
     found = [Detector("accountant", accountant, folder)]
     for name, (package, test, directory) in TESTS.items():
-        options = ["cargo", "test", "--locked", "--package", package, "--test", test, "--no-run", "--message-format=json"]
-        output = subprocess.run(options, cwd=folder, capture_output=True, text=True, check=True).stdout.splitlines()
-        programs = [message["executable"] for message in map(json.loads, output) if message.get("executable")]
-        found.append(Detector(name, [programs[-1], "--quiet"], folder / directory))
-    return found
+        found.append(Detector(name, [test_program(folder, package, test), "--quiet"], folder / directory))
+    return [*found, invariant_detector(folder, "")]
 
 
 def main() -> int:
@@ -141,10 +157,12 @@ def main() -> int:
         plant(folder)
         build(folder)
     options, missed = detectors(folder, arguments.seconds), []
+    invariants = {fault["name"]: fault["invariant"] for fault in faults() if "invariant" in fault}
     for name in ["", *(arguments.names or [fault["name"] for fault in faults()])]:
-        detecting = (detector.name for detector in options if detector.detects(name))
+        suites = [invariant_detector(folder, invariants[name])] if name in invariants else options
+        detecting = (detector.name for detector in suites if detector.detects(name))
         detected = list(islice(detecting, 1 if arguments.first else None))
-        print(f"{name or 'no mutation':<36} {', '.join(detected) or 'not detected'}", flush=True)
+        print(f"{name or 'no mutation':<40} {', '.join(detected) or 'not detected'}", flush=True)
         if bool(detected) != bool(name):
             missed.append(name)
     return 1 if missed else 0

@@ -33,6 +33,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply, TIMESTAMPS_PER_EVENT};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::order::DUE;
+use fen_book::loan::sale::is_sale_result_account;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, QueryFilter, Reply, Timestamp};
@@ -306,7 +307,14 @@ impl Runner<'_> {
                 let role = Role::ALL.iter().find(|role| {
                     id.get() >> 64 == u128::from(u64::MAX) && id.get() & 0xff == role.number().into()
                 });
-                role.map_or_else(|| self.names.account_name(id), |role| role.name().replace('_', " "))
+                let other = || {
+                    if is_sale_result_account(id) {
+                        "sale result".to_owned()
+                    } else {
+                        self.names.account_name(id)
+                    }
+                };
+                role.map_or_else(other, |role| role.name().replace('_', " "))
             };
             let (debit, credit) = (account(transfer.debit_account_id), account(transfer.credit_account_id));
             self.output

@@ -40,6 +40,7 @@ document-rate-a-day = { $rate } % a day
 document-rate-a-month = { $rate } % a month
 document-yearly-cost = Annual cost with all fees
 document-settles-today = To settle it on { $date }
+document-written-off-text = Loan { $loan } is written off in our accounts, which does not release you from the debt. You owe { $amount }. It accrues no further interest, and the instalments no longer apply.
 document-row = No.
 document-due-on = Due on
 document-principal = Principal

@@ -40,6 +40,7 @@ document-rate-a-day = 日利率 { $rate } %
 document-rate-a-month = 月利率 { $rate } %
 document-yearly-cost = 综合年化成本
 document-settles-today = { $date } 结清金额
+document-written-off-text = 贷款（编号 { $loan }）已作账务核销，核销不免除您的还款义务。您尚欠 { $amount }。该笔欠款不再计息，原还款计划不再适用。
 document-row = 期次
 document-due-on = 应还日期
 document-principal = 本金

@@ -99,6 +99,12 @@ impl TestBank {
         self.submit(&Operation { op: "prepay", amount: Some(amount), on, options: Vec::new() }, Some(on))
     }
 
+    /// Pays an amount of a written-off loan today. Returns whether the ledger accepted it.
+    pub(super) fn recover(&mut self, amount: i128) -> bool {
+        let on = self.scenario.today;
+        self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() }, Some(on))
+    }
+
     /// Closes a number of business days.
     pub(super) fn wait(&mut self, days: i64) {
         let through = self.scenario.today.plus_days(days - 1).unwrap();

@@ -80,8 +80,8 @@ impl DocumentChecker {
         }
         let (view, source) = (bank.view(), self.source(bank));
         let letters = [source.schedule(LOAN), source.loan_rate(LOAN, None), source.reminder(LOAN)];
-        let is_open = view.given_up.is_none();
-        let expected = [is_open, is_open, is_open && view.overdue.total().is_positive()];
+        let is_open = view.state != LoanState::WrittenOff;
+        let expected = [true, is_open, is_open && view.overdue.total().is_positive()];
         for (letter, is_expected) in letters.iter().zip(expected) {
             let is_withheld = matches!(letter, Err(DocumentError::NothingToReport(_)));
             assert!(if is_expected { letter.is_ok() } else { is_withheld }, "{letter:?}: {:#?}", bank.log);
@@ -191,6 +191,15 @@ impl DocumentChecker {
             assert!(bank.prepay(payoff), "{:#?}", bank.log);
             assert_eq!(bank.view().state, LoanState::Closed, "{:#?}", bank.log);
             self.count("payoff");
+        }
+        if before.state == LoanState::WrittenOff {
+            let schedule = self.source(bank).schedule(LOAN).unwrap();
+            let owed = fact(&schedule, "To settle");
+            assert!(schedule.table.is_none() && schedule.text[0].contains(owed), "{schedule:?}");
+            let accepted = [minor(owed) + 1, minor(owed)].map(|amount| bank.recover(amount));
+            assert_eq!(accepted, [false, minor(owed) > 0], "{owed}: {:#?}", bank.log);
+            assert_eq!(minor(fact(&self.source(bank).schedule(LOAN).unwrap(), "To settle")), 0);
+            self.count("written-off schedule");
         }
         self.check_amounts(bank);
         let bank = &*bank;

@@ -40,9 +40,16 @@ fn documents_agree_with_the_ledger_after_random_events() {
         })
         .collect();
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
-    for kind in
-        ["statement", "receipt", "receipt of several postings", "schedule", "rate", "reminder", "payoff"]
-    {
+    for kind in [
+        "statement",
+        "receipt",
+        "receipt of several postings",
+        "schedule",
+        "rate",
+        "reminder",
+        "payoff",
+        "written-off schedule",
+    ] {
         assert!(checker.checked.contains_key(kind), "no {kind} was checked: {:?}", checker.checked);
     }
     println!("{:?}", checker.checked);

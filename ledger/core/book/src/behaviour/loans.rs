@@ -124,7 +124,7 @@ rules! {
     watches_after_any_concession since SIXTH;
     /// A non-accrual loan accepts no further draw.
     rejects_draws_in_non_accrual since SIXTH;
-    /// A new rate or term must be within the product's limits.
+    /// A new rate, term or last due date must be within the product's limits.
     checks_product_limits_on_reschedule since SIXTH;
     /// A write-off takes the settlement amount of its day, and all of that amount can be recovered.
     writes_off_amount_owed since SIXTH;

@@ -162,7 +162,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn period(&self) -> Option<Period> {
+    pub(crate) fn period(&self) -> Option<Period> {
         match &self.terms.timing {
             Timing::Regular { period, .. } => Some(*period),
             Timing::Dates { period, .. } => *period,

@@ -1,11 +1,32 @@
 //! The price of a loan sale, and the resulting gain or loss.
 //!
-//! The buyer owes the price instead of the loan's carrying amount. A loss is posted with the write-offs and a
-//! gain with the recoveries. No third party shares either.
+//! The buyer owes the price instead of the loan's carrying amount. The difference is posted to the bank's account
+//! for gains and losses on loan sales, and no third party shares it. That account belongs to no product, so it is
+//! not part of a loan's [`Position`](super::control::Position).
 
 mod lifecycle;
 
 use super::money::Money;
+use crate::bank_ids::ONES;
+use crate::quantity::{AccountId, LedgerCode};
+
+/// The code of the accounts for gains and losses on loan sales.
+pub const SALE_RESULT_CODE: u16 = 9_057;
+
+/// A role number that no control account uses.
+const SALE_RESULT_ROLE: u128 = 0xfa;
+
+/// Returns the account for gains (credits) and losses (debits) on loan sales in a ledger. The first such sale
+/// opens it, and every shard stores its own part of it.
+pub fn sale_result_account(ledger: LedgerCode) -> AccountId {
+    AccountId::new(ONES << 64 | u128::from(ledger.get()) << 8 | SALE_RESULT_ROLE)
+}
+
+/// Returns whether an account is the [`sale_result_account`] of a ledger.
+pub fn is_sale_result_account(account: AccountId) -> bool {
+    let ledger = u32::try_from((account.get() & ONES) >> 8);
+    ledger.is_ok_and(|ledger| ledger != 0 && account == sale_result_account(LedgerCode::new(ledger)))
+}
 
 /// A sale for a price.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

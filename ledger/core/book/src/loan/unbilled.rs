@@ -213,7 +213,7 @@ impl LoanLifecycle<'_> {
             }
         }
         if !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest() {
-            let recognised = super::lifecycle::earned(self, as_of).interest;
+            let recognised = super::recognition::earned(self, as_of).interest;
             unbilled.retain_bank_share(recognised, &product.funders);
         }
         unbilled

@@ -159,6 +159,14 @@ impl Loans {
         })
     }
 
+    /// Returns the amount that the borrower of a written-off loan still owes, or `None` for any other loan.
+    pub fn recoverable(&self, id: LoanId, accounts: &Accounts) -> Option<Money> {
+        let loan = &*self.loan(id, accounts)?;
+        loan.events.iter().find(|event| event.kind == EventKind::WriteOff)?;
+        let state = self.life(loan);
+        Some((state.owed_at_write_off - state.recovered).or_zero())
+    }
+
     /// Returns the loan with this id as of the business date, if it exists.
     pub fn view(&self, id: LoanId, accounts: &Accounts) -> Option<LoanView> {
         self.loan(id, accounts).map(|loan| self.view_of(&loan))

@@ -1,14 +1,18 @@
-//! Compares the book with the model over random sequences, and over a year of vendors with good and bad months.
+//! Compares the book with the model and checks the loan invariants, over random sequences and over a year of
+//! vendors with good and bad months.
 //! `FEN_VENDORS=1000` runs the year at full size, and `FEN_TAKINGS_SEEDS` sets the number of sequences.
 
 use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square};
+use super::invariants::{StepKind, check_step};
 use super::model::ModelLoan;
 use fen_book::loan::control::Role;
+use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
 use fen_book::microfinance::{CoverPolicy, MicrofinanceAction as Action, TakingsTerms};
 use fen_book::{AccountId, Amount, Transfer, TransferFlags};
 
 const WRITE_OFF_DAYS: u16 = 100;
+const AMOUNT_MAX: i128 = 490_000;
 /// The number that is added to a vendor's account to get their guarantor's.
 const GUARANTOR: u128 = 1_000_000;
 
@@ -35,6 +39,7 @@ impl Market {
     fn new(seed: u64, count: u64) -> Self {
         let accounts = || (0..u128::from(count)).map(|number| 10 + number);
         let mut product = Product { write_off_days: Some(WRITE_OFF_DAYS), ..product() };
+        product.amount.max = Some(Money::new(AMOUNT_MAX));
         product.classes.more_days_than = [0, 30, 60, 90];
         let mut bank = Bank::new(product, accounts().chain(accounts().map(|account| account + GUARANTOR)));
         let policy = CoverPolicy { guarantee: percent("80"), collateral: percent("0"), group: percent("0") };
@@ -73,9 +78,15 @@ impl Market {
         let terms = terms.with_minimum_divisor([0, 6, 18][self.pick(3)]);
         let (loan_id, vendor) = (self.bank.next_id(), &mut self.vendors[index]);
         let is_owed = vendor.loans.iter().any(|loan| loan.owed() > 0);
-        let expected = if is_owed { "account_has_a_takings_loan" } else { "created" };
+        let expected = if is_owed {
+            "account_has_a_takings_loan"
+        } else if amount > AMOUNT_MAX {
+            "amount_above_product_maximum"
+        } else {
+            "created"
+        };
         assert_eq!(self.bank.disburse(vendor.account, loan_id, terms), expected);
-        if !is_owed {
+        if expected == "created" {
             vendor.loans.push(ModelLoan::new(loan_id, terms, self.bank.today));
             self.bank.pay(vendor.account, vendor.account + GUARANTOR, amount);
             let guarantor = AccountId::new(vendor.account + GUARANTOR);
@@ -177,6 +188,29 @@ impl Market {
         self.bank.close_days(count);
     }
 
+    /// Runs a step and checks the invariants.
+    fn checked(&mut self, kind: StepKind, step: impl FnOnce(&mut Self)) {
+        let before: Vec<_> = self.bank.book.takings_loans().collect();
+        step(self);
+        check_step(&self.bank, &before, kind);
+    }
+
+    /// Checks that exactly the amount owed on each written-off loan can be recovered (L7).
+    fn recover_everything(&mut self) {
+        let written_off = self.bank.book.takings_loans().filter(|loan| loan.lost_principal.is_some());
+        for loan_id in written_off.map(|loan| loan.id).collect::<Vec<_>>() {
+            let loan = self.bank.loan(loan_id);
+            // This payment is a sale too, and its share may already recover a part.
+            self.bank.pay(CASH, loan.account_id.get(), 1_000_000_000);
+            let owed = self.bank.loan(loan_id).owed.get().unsigned_abs();
+            for (amount, is_accepted) in [(owed + 1, false), (owed, owed > 0)] {
+                let action = Action::Repay { id: self.bank.next_id(), loan_id, amount: Amount::new(amount) };
+                assert_eq!(self.bank.submit(loan.account_id.get(), action) == "created", is_accepted, "L7");
+            }
+            assert_eq!(self.bank.loan(loan_id).recovered, loan.recovered + loan.owed, "L7: {loan:?}");
+        }
+    }
+
     fn check(&self) {
         self.bank.check();
         let (mut loans, mut net_lent) = (Vec::new(), 0);
@@ -222,7 +256,12 @@ fn random_sequences_match_the_model() {
         let mut market = Market::new(seed, 2);
         for _ in 0..300 {
             let (index, choice) = (market.pick(2), market.below(100));
-            match choice {
+            let kind = match choice {
+                20..=34 => StepKind::Reversal,
+                47..=62 => StepKind::DayEnd,
+                _ => StepKind::Other,
+            };
+            market.checked(kind, |market| match choice {
                 0..=7 => market.operate(index, choice),
                 8..=19 => market.lend(index),
                 20..=34 => market.reverse(index),
@@ -236,9 +275,10 @@ fn random_sequences_match_the_model() {
                     let amount = market.below(if choice < 70 { 2_000_000 } else { 60_000 });
                     market.sell(index, amount);
                 }
-            }
+            });
             market.check();
         }
+        market.checked(StepKind::Other, Market::recover_everything);
         market.bank.check_timestamps();
     }
 }
@@ -267,7 +307,7 @@ fn year_of_vendors_with_good_and_bad_months_breaks_no_invariant() {
                 _ => {}
             }
         }
-        market.close_days(1);
+        market.checked(StepKind::DayEnd, |market| market.close_days(1));
         if today % 7 == 0 {
             market.check();
         }

@@ -44,7 +44,7 @@ macro_rules! require {
 pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
-pub(crate) const INVARIANTS: [Invariant; 9] = [
+pub(crate) const INVARIANTS: [Invariant; 10] = [
     ("L1", one_set_of_numbers),
     ("L1", settled_loan_stays_settled),
     ("L2", past_is_fixed),
@@ -53,6 +53,7 @@ pub(crate) const INVARIANTS: [Invariant; 9] = [
     ("L4", no_income_without_cause),
     ("L5", only_repayment_cures),
     ("L6", terms_stay_within_product),
+    ("L6", maturity_stays_within_product),
     ("L7", write_off_takes_what_is_owed),
 ];
 
@@ -345,6 +346,31 @@ fn terms_stay_within_product(step: &Transition<'_>) -> Check {
         is_bullet || product.periods.max.is_none_or(|max| left <= usize::from(max)),
         "{left} instalments"
     );
+    Ok(())
+}
+
+/// A rescheduling that defers the last due date leaves at most the product's longest term and one broken period.
+fn maturity_stays_within_product(step: &Transition<'_>) -> Check {
+    let (Some(periods_max), Some(period)) = (step.product.periods.max, step.product.terms.period) else {
+        return Ok(());
+    };
+    let names_date =
+        step.operation.is_some_and(|event| event.option("to").or(event.option("first_due_on")).is_some());
+    let [before, after] = [step.before, step.after].map(|state| {
+        state.view.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).max()
+    });
+    if !step.is_today(&["reschedule"]) || !names_date || after <= before {
+        return Ok(());
+    }
+    let today = step.after.view.as_of;
+    let limit = today.plus_periods(period, u32::from(periods_max) + 1).unwrap();
+    // Each day off can delay the later due dates by one day.
+    let is_day_off =
+        |day: &Day| step.product.holidays.as_ref().is_some_and(|table| !table.is_business_day(*day));
+    let days =
+        std::iter::successors(Some(today), |day| day.plus_days(1)).take_while(|day| Some(*day) <= after);
+    let days_off = i64::try_from(days.filter(is_day_off).count()).unwrap();
+    require!(after < limit.plus_days(days_off), "the loan ends on {after:?}, not before {limit}");
     Ok(())
 }
 

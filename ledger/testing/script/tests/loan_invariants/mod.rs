@@ -2,7 +2,8 @@
 //! kinds from each state. A failure is shrunk and printed as a golden script.
 //!
 //! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
-//! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules.
+//! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules, and
+//! seeds from 2,000,000 also long deferrals and weekly loans.
 //! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod advance;
@@ -222,7 +223,7 @@ fn random_failure(seed: u64) -> Option<String> {
 
 #[test]
 fn invariants_hold_after_random_events() {
-    let seeds = seed_range("FEN_LOAN_SEEDS", "999970..1000070");
+    let seeds = seed_range("FEN_LOAN_SEEDS", "1999970..2000070");
     let mut failures = 0;
     for seed in seeds.clone() {
         // A long search prints each failure at once, and continues after a panic.
@@ -279,13 +280,14 @@ fn invariants_hold_after_ordered_triples_from_each_state() {
 #[test]
 fn invariants_detect_the_defects_of_behaviour_version_5() {
     use Kind::{
-        ChangePeriods, ChangeRate, Draw, MoveDueDate, RepayAhead, RepayDue, Restructure, Wait, WriteOff,
+        ChangePeriods, ChangeRate, DeferFar, Draw, MoveDueDate, RepayAhead, RepayDue, Restructure, Wait,
+        WriteOff,
     };
     let mut daily = example(1);
     let holidays =
         [("period.unit", "day"), ("holidays.roll", "following"), ("holidays.weekend", "saturday,sunday")];
     daily.overrides.extend(holidays.map(|(key, value)| (key, value.to_owned())));
-    let defects: [(&str, &str, Setup, &[Kind]); 12] = [
+    let defects: [(&str, &str, Setup, &[Kind]); 13] = [
         (
             "a new rate changes the billed subsidy",
             "L2",
@@ -301,6 +303,7 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
         ("a write-off releases suspense", "L4", example(1), &[Wait(130), WriteOff]),
         ("a new rate exceeds the product's limit", "L6", example(1), &[ChangeRate]),
         ("a new term exceeds the product's limit", "L6", example(1), &[ChangePeriods]),
+        ("a deferral exceeds the product's term", "L6", example(1), &[DeferFar]),
         ("accrued interest cannot be recovered", "L7", example(1), &[Wait(9), WriteOff]),
         ("two due dates roll onto one day", "L8", daily, &[]),
     ];

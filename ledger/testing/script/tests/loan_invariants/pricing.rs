@@ -83,13 +83,14 @@ fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
 }
 
 fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
+    let (posted, gain) = (step.after.sale_result, step.after.pricing.sale_gain.unwrap_or_default());
+    require!(posted == gain, "the gain is {gain:?}, but {posted:?} is posted");
     let price = step.operation.and_then(|event| event.option("price")).filter(|_| step.is_today(&["sell"]));
     if let Some(price) = price {
         let (owed, price) = (step.after.ledger[Role::Sold].get(), price.parse::<i128>().unwrap());
         require!(owed == price, "the buyer owes {owed}");
-        let result = |state: &Observation| -(state.ledger[Role::Recovery] + state.ledger[Role::WrittenOff]);
-        let gain = result(step.after) - result(step.before);
-        require!(step.after.pricing.sale_gain == Some(gain), "{gain:?} was posted as the gain");
+        let losses = |state: &Observation| state.ledger[Role::Recovery] + state.ledger[Role::WrittenOff];
+        require!(losses(step.after) == losses(step.before), "the sale changed the credit losses");
         let before = &step.before.view;
         if before.state == LoanState::Active
             && step.product.subsidy.is_none()

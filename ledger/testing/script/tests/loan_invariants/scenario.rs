@@ -10,6 +10,7 @@ use fen_book::loan::portfolio::ProductPortfolio;
 use fen_book::loan::pricing::{Floating, Repricing};
 use fen_book::loan::product::Product;
 use fen_book::loan::quote::LoanPricing;
+use fen_book::loan::sale::sale_result_account;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
@@ -58,6 +59,8 @@ impl Operation {
 pub(crate) struct Observation {
     pub(crate) view: LoanView,
     pub(crate) ledger: Position,
+    /// The credit balance of the account for gains and losses on sales.
+    pub(crate) sale_result: Money,
     pub(crate) portfolio: ProductPortfolio,
     pub(crate) pricing: LoanPricing,
     /// The contract and the accepted events.
@@ -234,13 +237,26 @@ impl Scenario {
     pub(crate) fn observe(&self) -> Option<Observation> {
         let view = self.book.loans().view(LOAN, self.book.accounts())?;
         let mut ledger = Position::default();
+        let balance = |id| {
+            let account = self.book.account(id)?;
+            Some(
+                Money::from_minor(account.debits_posted.get())
+                    - Money::from_minor(account.credits_posted.get()),
+            )
+        };
         for role in Role::ALL {
-            let account = self.book.account(control_account(self.product.id, *role)).unwrap();
-            ledger[*role] = Money::from_minor(account.debits_posted.get())
-                - Money::from_minor(account.credits_posted.get());
+            ledger[*role] = balance(control_account(self.product.id, *role)).unwrap();
         }
+        let sale_result = -balance(sale_result_account(self.product.ledger)).unwrap_or_default();
         let (loans, accounts) = (self.book.loans(), self.book.accounts());
         let (pricing, loan) = (loans.pricing(LOAN, accounts)?, loans.loan(LOAN, accounts)?.into_owned());
-        Some(Observation { view, ledger, portfolio: self.book.portfolio().products.remove(0), pricing, loan })
+        Some(Observation {
+            view,
+            ledger,
+            sale_result,
+            portfolio: self.book.portfolio().products.remove(0),
+            pricing,
+            loan,
+        })
     }
 }

@@ -57,6 +57,8 @@ pub(crate) enum Kind {
     SellAt,
     /// A new reference rate or fixed rate for the whole product.
     Reprice,
+    /// A moved due date or a new schedule that starts up to three years later.
+    DeferFar,
 }
 
 /// All kinds of events, and one day-end.
@@ -100,6 +102,9 @@ const BASIC_KINDS: usize = 19;
 /// which the regression tests rely.
 pub(crate) const FIRST_EXTENDED_SEED: u64 = 1_000_000;
 
+/// The first seed that also uses long deferrals, and weekly loans across a long holiday.
+const FIRST_LONG_TERM_SEED: u64 = 2_000_000;
+
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let rng = &mut Rng(seed);
@@ -122,7 +127,30 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     if !seed.is_multiple_of(3) && setup.terms.iter().any(|(key, _)| *key == "annual_rate") && rng.one_in(2) {
         setup.overrides.extend(options(&[("floating.reference", "3"), ("floating.from", "2026-01-01")]));
     }
+    if seed >= FIRST_LONG_TERM_SEED {
+        for step in steps.iter_mut().filter(|step| matches!(step.kind, Kind::MoveDueDate | Kind::Restructure))
+        {
+            step.kind = if rng.one_in(4) { Kind::DeferFar } else { step.kind };
+        }
+        if setup.overrides.contains(&("interest_accrual", "daily".to_owned())) && rng.one_in(6) {
+            make_weekly_across_holiday(&mut setup, rng);
+        }
+    }
     (setup, steps)
+}
+
+/// Makes a loan weekly, with nine days off in its first weeks, like the Spring Festival.
+fn make_weekly_across_holiday(setup: &mut Setup, rng: &mut Rng) {
+    let first = rng.between(3, 30);
+    let days: Vec<String> =
+        (first..first + 9).map(|day| setup.starts_on.plus_days(day).unwrap().to_string()).collect();
+    setup.overrides.retain(|(key, _)| !key.starts_with("period.") && !key.starts_with("holidays."));
+    setup.overrides.extend(options(&[
+        ("period.unit", "week"),
+        ("holidays.roll", rng.choose(&["following", "modified_following", "preceding"])),
+        ("holidays.weekend", "saturday,sunday"),
+        ("holidays.days", &days.join(",")),
+    ]));
 }
 
 /// The number of leading [`KINDS`] after which a loan continues normally.
@@ -182,12 +210,13 @@ impl Step {
             Kind::ChangePeriods => {
                 ("reschedule", None, vec![("periods", rng.choose(&[4, 7, 9, 14, 40]).to_string())])
             }
-            Kind::MoveDueDate => {
-                let open =
-                    view.rows.iter().filter(|row| row.kind == RowKind::Instalment && !row.is_settled());
-                let from = open.map(|row| row.due_on).nth(usize::from(rng.one_in(3)))?;
-                let to = from.max(on).plus_days(rng.between(-10, 60))?;
-                ("reschedule", None, vec![("from", from.to_string()), ("to", to.to_string())])
+            Kind::MoveDueDate => ("reschedule", None, moved_due_date(view, on, (-10, 60), rng)?),
+            Kind::DeferFar if rng.one_in(2) => {
+                ("reschedule", None, moved_due_date(view, on, (60, 1_100), rng)?)
+            }
+            Kind::DeferFar => {
+                let first_due_on = on.plus_days(rng.between(60, 1_100))?.to_string();
+                ("reschedule", None, options(&[("first_due_on", &first_due_on), ("periods", "6")]))
             }
             Kind::Restructure => {
                 let mut options =
@@ -213,6 +242,14 @@ impl Step {
         };
         amount.is_none_or(|amount| amount > 0).then_some(Operation { op, amount, on, options })
     }
+}
+
+/// Moves one of the first two open instalments by a number of days within a range.
+fn moved_due_date(view: &LoanView, on: Day, (low, high): (i64, i64), rng: &mut Rng) -> Option<Options> {
+    let open = view.rows.iter().filter(|row| row.kind == RowKind::Instalment && !row.is_settled());
+    let from = open.map(|row| row.due_on).nth(usize::from(rng.one_in(3)))?;
+    let to = from.max(on).plus_days(rng.between(low, high))?;
+    Some(vec![("from", from.to_string()), ("to", to.to_string())])
 }
 
 /// Returns a waiver of all or part of an amount.

@@ -187,7 +187,7 @@ impl Book {
             code: DAY_END_CODE,
             day: day.number(),
         };
-        let posting = Posting { product_id, change, external: None, tags: &marks };
+        let posting = Posting { product_id, change, external: None, last_leg: None, tags: &marks };
         let posted = self.post_change(&posting, LastTimestamp::After(*timestamp), prefetch);
         *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
     }

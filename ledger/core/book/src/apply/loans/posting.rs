@@ -48,6 +48,8 @@ pub(super) struct Posting<'a> {
     pub(super) change: &'a Position,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(super) external: Option<(AccountSlot, Money)>,
+    /// A further transfer that follows those of the change.
+    pub(super) last_leg: Option<Leg>,
     pub(super) tags: &'a PostingTags,
 }
 
@@ -78,6 +80,7 @@ impl Book {
             _newest => legs,
         };
         build_legs(&versions.controls, posting.change, posting.external, &mut leg_buffer);
+        leg_buffer.extend(posting.last_leg);
         let count = u64::try_from(leg_buffer.len()).unwrap_or(u64::MAX);
         let (first, last) = match timestamp {
             LastTimestamp::Of(last) => (last.get().saturating_add(1).saturating_sub(count), last),

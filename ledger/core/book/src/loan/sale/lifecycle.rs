@@ -26,11 +26,15 @@ impl LoanLifecycle<'_> {
         self.rows.iter().map(|row| row.paid.total() - row.credited).sum()
     }
 
-    /// Adds the gain or loss to the position of a sold loan.
+    /// Returns the gain on the sale. A loss is negative.
+    pub(crate) fn sale_gain(&self) -> Money {
+        self.sale_price.map_or(Money::ZERO, |sale| sale.gain)
+    }
+
+    /// Makes the buyer of a loan owe its price.
     pub(in crate::loan) fn post_sale_result(&self, position: &mut Position) {
         let Some(sale) = self.sale_price else { return };
         position[Role::Sold] += sale.gain;
-        position[if sale.gain.is_positive() { Role::Recovery } else { Role::WrittenOff }] -= sale.gain;
         if self.charged_off.is_some() {
             // Later receipts belong to the buyer, and are no recoveries of the bank.
             let collected = self.net_payments() - sale.paid;

@@ -163,6 +163,7 @@ impl Planner<'_> {
             product_id: product.id,
             change: run.position(),
             accrued: Money::ZERO,
+            sale_gain: Money::ZERO,
             external,
             today,
             entry,

@@ -2,6 +2,7 @@
 //! exposure per borrower. The limits on rate and term also apply to a rescheduling.
 
 use super::Planner;
+use super::state::events_through;
 use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
 use crate::loan::event::EventKind;
@@ -13,7 +14,7 @@ use crate::loan::register::{Borrower, customer};
 use crate::loan::row::RowKind;
 use crate::loan::status::LoanStatus as Status;
 use crate::quantity::AccountId;
-use fen_terms::{Day, Period, PeriodUnit, Rate};
+use fen_terms::{Day, Period, PeriodUnit, Rate, Timing};
 
 /// The properties of a draw that limits apply to.
 pub(super) struct Draw {
@@ -86,7 +87,10 @@ impl Planner<'_> {
                 product.periods.is_below(total) || is_too_long(product, periods, period)
             });
         }
-        if is_term_outside {
+        let ends_too_late = new_maturity(loan, kind, on).is_some_and(|maturity| {
+            all_exclude(&|product| maturity_limit(product, loan, on).is_some_and(|limit| maturity >= limit))
+        });
+        if is_term_outside || ends_too_late {
             return Err(Status::PeriodsOutsideProduct);
         }
         let terms = &loan.contract.terms;
@@ -151,6 +155,34 @@ impl Planner<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the last due date, before holidays, if an event defers a due date or starts a new schedule.
+#[allow(clippy::wildcard_enum_match_arm, reason = "the other events specify no due date")]
+fn new_maturity(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
+    let state = || loan.fold(&events_through(loan, on), on).ok();
+    let (first, later, period) = match *kind {
+        EventKind::ShiftDueDate { from, to } if to > from => {
+            let state = state()?;
+            let later = state.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > from);
+            (to, u32::try_from(later.count()).ok()?, state.period()?)
+        }
+        EventKind::Restructure { first_due_on, periods, period, .. } => {
+            (first_due_on, u32::from(periods.saturating_sub(1)), period.or_else(|| state()?.period())?)
+        }
+        _ => return None,
+    };
+    Some(first.plus_periods(period, later).unwrap_or(Day::MAX))
+}
+
+/// Returns the date before which a loan that is rescheduled on a day must end: the product's longest term from
+/// that day, plus one period for a broken first period.
+fn maturity_limit(product: &Product, loan: &Loan, on: Day) -> Option<Day> {
+    let agreed = match loan.contract.terms.timing {
+        Timing::Regular { period, .. } => Some(period),
+        Timing::Dates { period, .. } => period,
+    };
+    on.plus_periods(product.terms.period.or(agreed)?, u32::from(product.periods.max?).saturating_add(1))
 }
 
 /// Returns whether a new schedule is longer than a product allows. If its period differs from the one that

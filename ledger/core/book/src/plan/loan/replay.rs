@@ -14,10 +14,10 @@ use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::record::Loan;
 
 impl LoanPlan {
-    /// Returns whether the postings to the product's control accounts offset the external posting.
+    /// Returns whether the postings to the product's control accounts offset those to other accounts.
     fn is_balanced(&self) -> bool {
         let external = self.external.map_or(Money::ZERO, |(_, money)| money);
-        (self.change.sum() + external).is_zero()
+        (self.change.sum() + external - self.sale_gain).is_zero()
     }
 }
 

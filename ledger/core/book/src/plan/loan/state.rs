@@ -108,7 +108,7 @@ fn was_closed(loan: &Loan, on: Day) -> Result<bool, Status> {
 }
 
 /// Returns a loan's events that took effect on or before a date.
-fn events_through(loan: &Loan, on: Day) -> Vec<Event> {
+pub(super) fn events_through(loan: &Loan, on: Day) -> Vec<Event> {
     loan.events.iter().filter(|event| event.takes_effect_on() <= on).cloned().collect()
 }
 

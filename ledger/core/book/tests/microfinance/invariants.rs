@@ -1,0 +1,109 @@
+//! The loan invariants of `docs/loans.md` for takings loans, as functions of the public views and the control
+//! accounts before and after a step. None of them calculates a loan.
+//!
+//! L3 applies to the fixed fee, because no interest accrues. L8 is checked at disbursement.
+
+use super::bank::{Bank, PRODUCT};
+use fen_book::loan::control::Role;
+use fen_book::loan::money::Money;
+use fen_book::microfinance::view::TakingsSummary;
+
+/// The kind of a step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum StepKind {
+    DayEnd,
+    Reversal,
+    Other,
+}
+
+/// Returns the fee that was agreed.
+fn fee(loan: &TakingsSummary) -> Money {
+    loan.owed + loan.repaid - loan.amount
+}
+
+/// Returns the repayments that did not reduce the principal or recover a loss.
+fn fee_earned(loan: &TakingsSummary) -> Money {
+    loan.lost_principal.unwrap_or(loan.principal) + loan.repaid - loan.recovered - loan.amount
+}
+
+/// Checks all loans after a step, given the loans before it.
+pub(super) fn check_step(bank: &Bank, before: &[TakingsSummary], step: StepKind) {
+    let after: Vec<TakingsSummary> = bank.book.takings_loans().collect();
+    one_set_of_numbers(bank, &after);
+    for loan in &after {
+        fee_is_charged_once(loan);
+        match before.iter().find(|earlier| earlier.id == loan.id) {
+            Some(earlier) => {
+                assert_eq!((loan.amount, fee(loan)), (earlier.amount, fee(earlier)), "L3: {loan:?}");
+                past_is_fixed(earlier, loan, step);
+                no_income_without_cause(earlier, loan);
+                only_repayment_cures(earlier, loan);
+                write_off_takes_what_is_owed(bank, earlier, loan);
+            }
+            None => new_loan_is_allowed(bank, before, loan),
+        }
+    }
+}
+
+fn one_set_of_numbers(bank: &Bank, loans: &[TakingsSummary]) {
+    let sum = |amount: fn(&TakingsSummary) -> Money| loans.iter().map(amount).sum::<Money>().get();
+    let shown = [
+        sum(|loan| loan.principal),
+        -sum(fee_earned),
+        sum(|loan| loan.lost_principal.unwrap_or_default()),
+        -sum(|loan| loan.recovered),
+    ];
+    let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
+    assert_eq!(shown, roles.map(|role| bank.control(role)), "L1: {loans:?}");
+}
+
+/// Only a reversal takes a repayment back, so a settled loan stays settled, and only time creates arrears.
+fn past_is_fixed(before: &TakingsSummary, after: &TakingsSummary, step: StepKind) {
+    if step != StepKind::Reversal {
+        assert!(after.owed <= before.owed, "L1: {before:?} became {after:?}");
+        assert!(fee_earned(after) >= fee_earned(before), "L2: {before:?} became {after:?}");
+    }
+    if step == StepKind::Other {
+        assert!(after.days_past_due <= before.days_past_due, "L2: {before:?} became {after:?}");
+    }
+}
+
+fn fee_is_charged_once(loan: &TakingsSummary) {
+    assert!((Money::ZERO..=fee(loan)).contains(&fee_earned(loan)), "L3: {loan:?}");
+    if loan.owed.is_zero() {
+        assert!(loan.principal.is_zero() && loan.overdue.is_zero(), "L3: {loan:?}");
+    }
+}
+
+fn no_income_without_cause(before: &TakingsSummary, after: &TakingsSummary) {
+    let paid = if before.lost_principal.is_some() { Money::ZERO } else { after.repaid - before.repaid };
+    assert!(fee_earned(after) - fee_earned(before) <= paid.or_zero(), "L4: {before:?} became {after:?}");
+}
+
+fn only_repayment_cures(before: &TakingsSummary, after: &TakingsSummary) {
+    if after.repaid <= before.repaid {
+        assert!(
+            after.class >= before.class && after.stage >= before.stage,
+            "L5: {before:?} became {after:?}"
+        );
+    }
+}
+
+fn new_loan_is_allowed(bank: &Bank, before: &[TakingsSummary], loan: &TakingsSummary) {
+    let is_refinanced =
+        |earlier: &TakingsSummary| earlier.account_id == loan.account_id && earlier.owed.is_positive();
+    assert!(!before.iter().any(is_refinanced), "L5: {loan:?}");
+    let band = bank.book.loans().product(PRODUCT).unwrap().amount;
+    assert!(!band.is_below(loan.amount) && !band.is_above(loan.amount), "L6: {loan:?}");
+}
+
+fn write_off_takes_what_is_owed(bank: &Bank, before: &TakingsSummary, after: &TakingsSummary) {
+    if before.lost_principal.is_some() || after.lost_principal.is_none() {
+        return;
+    }
+    // The day-end may have collected something before it wrote the loan off.
+    let owed = before.owed - (after.repaid - before.repaid);
+    let written_off = bank.book.takings_loan(after.id).unwrap().written_off;
+    assert_eq!((written_off, after.owed), (owed, owed), "L7: {before:?} became {after:?}");
+    assert!(after.principal.is_zero(), "L7: {after:?}");
+}
