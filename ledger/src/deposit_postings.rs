@@ -3,6 +3,7 @@
 
 use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
+use fen_book::loan::sale::is_sale_result_account;
 use fen_book::microfinance::{
     PARTY_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
     TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
@@ -49,11 +50,14 @@ pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
     }
 }
 
-/// Returns the role of a deposit product's control account or of the receivables income account, or `None`
-/// for any other account.
+/// Returns the role of a deposit product's control account or of the income account for receivables or loan
+/// sales. Returns `None` for any other account.
 pub fn deposit_role(id: AccountId) -> Option<&'static str> {
     if is_discount_income(id) {
         return Some("receivable_income");
+    }
+    if is_sale_result_account(id) {
+        return Some("loan_sale_result");
     }
     let [number, ..] = id.get().to_le_bytes();
     let found = DepositRole::ALL.iter().find(|role| role.number() == number);

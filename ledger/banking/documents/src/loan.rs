@@ -31,18 +31,27 @@ impl LoanWithAccount {
     fn money_in(&self, minor: Minor) -> String {
         money_in(self.ledger, minor.0.unsigned_abs())
     }
+
+    fn written_off(&self) -> DocumentError {
+        DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = self.name))
+    }
 }
 
 impl DocumentSource<'_> {
+    /// Looks up a loan for a letter about its instalments, which a write-off has closed.
     pub(crate) fn loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
+        let entry = self.any_loan(number)?;
+        if entry.loan.state == "written_off" {
+            return Err(entry.written_off());
+        }
+        Ok(entry)
+    }
+
+    fn any_loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let name = id(number);
         let loan = self.connection.loan(number)?;
         let loan =
             loan.ok_or_else(|| DocumentError::NotFound(message!("error-loan-does-not-exist", loan = name)))?;
-        // A write-off zeroes the instalments but does not release the borrower.
-        if loan.given_up_on.is_some() || loan.state == "written_off" {
-            return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
-        }
         let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         Ok(LoanWithAccount { loan, account, ledger, name })
@@ -71,26 +80,35 @@ impl DocumentSource<'_> {
         Some(fill!(template, rate = loan.rate.as_deref()?))
     }
 
-    /// Builds the schedule: all instalments of a loan, with the amount paid on each.
+    /// Builds the schedule: all instalments of a loan, with the amount paid on each. A write-off closes the
+    /// instalments but does not release the borrower, so that schedule states the remaining debt instead.
     ///
     /// # Errors
-    /// Returns an error if the loan does not exist or is written off, or a ledger query fails.
+    /// Returns an error if the loan does not exist or a ledger query fails.
     pub fn schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
-        let entry = self.loan(number)?;
+        let entry = self.any_loan(number)?;
         let loan = &entry.loan;
         let mut document = self.document_for(entry.account, texts.schedule);
         document.file_name = format!("schedule-{}", entry.name);
         document.add_fact(texts.loan, entry.name.clone());
         document.add_fact(texts.account, account_name(entry.account));
         document.add_fact(texts.drawn, entry.money_in(loan.drawn));
+        let today =
+            Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
+        let settles_today = fill!(texts.settles_today, date = today);
+        if loan.state == "written_off" {
+            // A node of release 0.3.0 does not report the amount.
+            let amount = entry.money_in(loan.recoverable.ok_or_else(|| entry.written_off())?);
+            document.add_fact(&settles_today, amount.clone());
+            document.text.push(fill!(texts.written_off_text, loan = entry.name, amount));
+            return Ok(document);
+        }
         document.facts.extend(self.format_rate(loan).map(|rate| (texts.rate.to_owned(), rate)));
         if let Some(cost) = &loan.annual_cost {
             document.add_fact(texts.yearly_cost, format!("{cost} %"));
         }
-        let today =
-            Day::parse(&loan.as_of).map_or_else(|| loan.as_of.clone(), |day| format_day(self.language, day));
-        document.add_fact(&fill!(texts.settles_today, date = today), entry.money_in(loan.payoff));
+        document.add_fact(&settles_today, entry.money_in(loan.payoff));
         document.text.extend(self.settings.custom_text("schedule", self.language, &[]));
         document.table = Some(instalment_table(texts, &entry, loan.instalments.iter()));
         Ok(document)

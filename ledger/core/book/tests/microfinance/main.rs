@@ -1,6 +1,7 @@
 //! Tests takings loans and security in the book.
 
 mod bank;
+mod invariants;
 mod model;
 mod published;
 mod random;

@@ -6,6 +6,7 @@ mod payer;
 mod posting;
 mod preview;
 mod repricing;
+mod sale;
 
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
@@ -235,9 +236,18 @@ impl Book {
         };
         let mut change = plan.change;
         change.add(&accrued(plan.accrued));
+        let last_leg = self.sale_result_leg(plan, timestamp, prefetch)?;
+        if last_leg.is_some() {
+            change[Role::Sold] -= plan.sale_gain;
+        }
         let relief = self.adjust_for_relief(operation.loan_id, &mut change);
-        let posting =
-            Posting { product_id: plan.product_id, change: &change, external: plan.external, tags: &marks };
+        let posting = Posting {
+            product_id: plan.product_id,
+            change: &change,
+            external: plan.external,
+            last_leg,
+            tags: &marks,
+        };
         self.post_change(&posting, LastTimestamp::Of(timestamp), prefetch)?;
         self.record_relief_reduction((plan.product_id, operation.loan_id), relief);
         Ok(())

@@ -37,6 +37,8 @@ pub(crate) struct LoanPlan {
     pub(crate) change: Position,
     /// The increase in the product's accrued, unbilled interest.
     pub(crate) accrued: Money,
+    /// The increase in the gain on the loan's sale, which is credited outside the control accounts.
+    pub(crate) sale_gain: Money,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(crate) external: Option<(AccountSlot, Money)>,
     /// The business date, which the operation sets if it is the first event.
@@ -93,7 +95,7 @@ impl LoanPlan {
             evaluation: Box::new(evaluation.clone()),
             reverses,
         };
-        Self { product_id, change, accrued: Money::ZERO, external, today, entry }
+        Self { product_id, change, accrued: Money::ZERO, sale_gain: Money::ZERO, external, today, entry }
     }
 }
 
@@ -116,6 +118,7 @@ impl Planner<'_> {
     pub(crate) fn plan(&self, operation: &LoanOrder) -> Result<LoanPlan, Rejection> {
         self.check_identity(operation)?;
         let mut plan = self.plan_new(operation).map_err(|status| (status, None))?;
+        plan.sale_gain = self.sale_gain_change(&plan);
         self.check_replay(operation, &plan).map_err(|status| (status, None))?;
         let accruals =
             &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
@@ -128,6 +131,20 @@ impl Planner<'_> {
             }
         };
         Ok(plan)
+    }
+
+    /// Returns how much a plan raises the gain on the loan's sale. Besides the sale, a reversal or a backdated
+    /// event can change it.
+    fn sale_gain_change(&self, plan: &LoanPlan) -> Money {
+        let RegisterUpdate::Expanded { loan, reverses, .. } = &plan.entry else { return Money::ZERO };
+        let has_price =
+            |loan: &Loan| loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
+        if reverses.is_none() && !has_price(loan) {
+            return Money::ZERO;
+        }
+        let gain =
+            |loan: &Loan| if has_price(loan) { self.loans.life(loan).sale_gain() } else { Money::ZERO };
+        gain(loan) - self.loans.loan(loan.id, self.accounts).map_or(Money::ZERO, |before| gain(&before))
     }
 
     fn check_identity(&self, operation: &LoanOrder) -> Result<(), Rejection> {
@@ -304,6 +321,7 @@ impl Planner<'_> {
                 product_id: product.id,
                 change,
                 accrued: Money::ZERO,
+                sale_gain: Money::ZERO,
                 external,
                 today,
                 entry,
