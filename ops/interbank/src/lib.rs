@@ -1,8 +1,41 @@
 //! `fen-interbank` exchanges payments with other banks through a clearing house. It is started by
-//! `fen interbank`.
+//! `fen interbank`, and uses only the cluster's public client API.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`machine`] | the states of a payment, as a pure function |
+//! | `engine` | runs the state machine for orders, messages, timers and the decisions of staff |
+//! | `ledger`, `ids`, `position` | a payment's transfers, their deterministic ids, and the position limit |
+//! | `store`, `payment`, `watchlist` | the journal of messages and payments; the timers and work lists |
+//! | [`iso`], [`scheme`] | ISO 20022 messages; the rules of a scheme |
+//! | `transport`, `http` | directories and HTTPS |
+//! | `api`, `cli`, `service` | the JSON API and the pages; the command line; startup and takeover |
+//! | [`screening`], [`cards`] | sanctions screening and Verification of Payee; card authorisations |
+//!
+//! **Invariant.** Each step is durable before its effects, and each effect is idempotent, so the program can be
+//! killed at any point.
 
+mod api;
+mod arguments;
 pub mod cards;
+mod cli;
+mod config;
+mod engine;
+mod error;
+mod http;
+mod ids;
 pub mod iso;
+mod ledger;
 pub mod machine;
+mod payment;
+mod payment_file;
+mod position;
+mod record_log;
 pub mod scheme;
 pub mod screening;
+mod service;
+mod store;
+mod transport;
+mod watchlist;
+
+pub use cli::main;

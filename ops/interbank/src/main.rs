@@ -1,3 +1,5 @@
 //! The `fen-interbank` program. See the library's documentation.
 
-fn main() {}
+fn main() -> std::process::ExitCode {
+    fen_interbank::main()
+}

@@ -1,0 +1,165 @@
+//! The listener for staff and programs: the JSON API under `/v1`, the pages, `/metrics` and `/ready`.
+//!
+//! Only `/metrics` and `/ready` work without credentials. A caller is authenticated before the body is read.
+
+mod auth;
+mod metrics;
+mod pages;
+mod payments;
+
+use crate::cards::{ApiRequest, Cards};
+use crate::config::{ApiRole, ApiUser};
+use crate::engine::PaymentEngine;
+use crate::error::InterbankError;
+use auth::ApiCaller;
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{Query, Request};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, StatusCode, Uri, header};
+use axum::response::{IntoResponse as _, Response};
+use bytes::Bytes;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+const BODY_BYTES_MAX: usize = 16 << 20;
+/// The limit for payment files and sanctions lists.
+const FILE_BYTES_MAX: usize = 256 << 20;
+const SECURITY_HEADERS: [(header::HeaderName, &str); 3] = [
+    (header::CACHE_CONTROL, "no-store"),
+    (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    (
+        header::CONTENT_SECURITY_POLICY,
+        "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'",
+    ),
+];
+
+/// What the listener serves once this instance is the active one.
+pub(crate) struct ActiveServices {
+    pub(crate) engine: Arc<PaymentEngine>,
+    pub(crate) cards: Option<Cards>,
+}
+
+/// The state of the listener.
+pub(crate) struct InterbankApi {
+    pub(crate) users: Vec<ApiUser>,
+    pub(crate) active: OnceLock<Arc<ActiveServices>>,
+}
+
+/// The fields of a query string or a form.
+type FormFields = BTreeMap<String, String>;
+
+/// Decodes a query string or a form, without its empty fields.
+fn form_fields(encoded: &str) -> Result<FormFields, InterbankError> {
+    let uri: Uri = format!("/?{encoded}").parse().map_err(|error| InterbankError::invalid("form", error))?;
+    let Query(mut fields) =
+        Query::<FormFields>::try_from_uri(&uri).map_err(|error| InterbankError::invalid("form", error))?;
+    fields.retain(|_, value| !value.is_empty());
+    Ok(fields)
+}
+
+/// Decodes a segment of a path.
+fn decode_segment(segment: &str) -> Result<String, InterbankError> {
+    let field = format!("id={}", segment.replace('+', "%2B").replace('&', "%26"));
+    Ok(form_fields(&field)?.remove("id").unwrap_or_default())
+}
+
+async fn read_body(body: Body, bytes_max: usize) -> Result<Bytes, InterbankError> {
+    axum::body::to_bytes(body, bytes_max).await.map_err(|error| InterbankError::invalid("body", error))
+}
+
+fn response(status: u16, content_type: &'static str, body: impl Into<Body>) -> Response {
+    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    (status, [(header::CONTENT_TYPE, content_type)], body.into()).into_response()
+}
+
+fn json_response(status: u16, value: &Value) -> Response {
+    response(status, "application/json", value.to_string())
+}
+
+fn error_json(error: &InterbankError) -> Value {
+    json!({"error": {"code": error.code().1, "message": error.to_string()}})
+}
+
+fn no_route() -> InterbankError {
+    InterbankError::NotFound("there is no such route".to_owned())
+}
+
+fn authorization(parts: &Parts) -> &str {
+    parts.headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+impl InterbankApi {
+    pub(crate) fn router(self: Arc<Self>) -> Router {
+        Router::new().fallback(move |request: Request| async move {
+            // A request runs to its end even if the client disconnects.
+            let task = tokio::spawn(async move { self.respond(request).await });
+            task.await.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+        })
+    }
+
+    pub(crate) async fn respond(&self, request: Request) -> Response {
+        let (parts, body) = request.into_parts();
+        let result = match parts.uri.path() {
+            "/ready" => self.services().map(|_| response(200, "text/plain", "ready\n")),
+            "/metrics" => self
+                .status()
+                .map(|status| response(200, "text/plain; version=0.0.4", metrics::render(&status))),
+            path if path.starts_with("/v1/") => Box::pin(self.call(&parts, body)).await,
+            _ => Ok(Box::pin(pages::respond(self, &parts, body)).await),
+        };
+        let mut response = result.unwrap_or_else(|error| json_response(error.code().0, &error_json(&error)));
+        for (name, value) in SECURITY_HEADERS {
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
+        }
+        response
+    }
+
+    fn services(&self) -> Result<&Arc<ActiveServices>, InterbankError> {
+        self.active
+            .get()
+            .ok_or_else(|| InterbankError::Unavailable("this instance is starting or on standby".to_owned()))
+    }
+
+    fn status(&self) -> Result<Value, InterbankError> {
+        self.active.get().map_or_else(|| Ok(json!({"active": false})), |services| services.engine.status())
+    }
+
+    async fn call(&self, parts: &Parts, body: Body) -> Result<Response, InterbankError> {
+        let caller = ApiCaller::bearer(&self.users, authorization(parts))?;
+        let segments: Vec<&str> = parts.uri.path().split('/').skip(2).collect();
+        let (role, is_delegated) = match (parts.method.as_str(), &segments[..]) {
+            (_, ["screening", ..]) => (ApiRole::Compliance, true),
+            (_, ["cards", ..]) => (ApiRole::Cards, true),
+            (_, ["payee-verifications"]) => (ApiRole::Payments, true),
+            ("GET", _) => (ApiRole::Viewer, false),
+            _ => (ApiRole::Payments, false),
+        };
+        caller.require(role)?;
+        if segments == ["status"] {
+            return Ok(json_response(200, &self.status()?));
+        }
+        let services = self.services()?;
+        let is_file = matches!(segments[..], ["files"] | ["screening", "lists", ..]);
+        let body = read_body(body, if is_file { FILE_BYTES_MAX } else { BODY_BYTES_MAX }).await?;
+        if !is_delegated {
+            return payments::call(&services.engine, parts, &segments, body, caller.name()).await;
+        }
+        let (services, method, uri) = (services.clone(), parts.method.clone(), parts.uri.clone());
+        let caller = caller.name().to_owned();
+        let task = tokio::task::spawn_blocking(move || {
+            let path = uri.path_and_query().map_or("", |path| path.as_str());
+            let request = ApiRequest { method: method.as_str(), path, body: &body, caller: &caller };
+            let (table, result) = if role == ApiRole::Cards {
+                ("cards", services.cards.as_ref().map(|cards| cards.handle(&request)))
+            } else {
+                ("screening", services.engine.screening.as_ref().map(|screening| screening.handle(&request)))
+            };
+            let missing = || InterbankError::NotFound(format!("the configuration has no table [{table}]"));
+            result.ok_or_else(missing)?.ok_or_else(no_route)
+        });
+        let (status, value) = task.await.map_err(|error| InterbankError::unavailable("request", error))??;
+        Ok(json_response(status, &value))
+    }
+}

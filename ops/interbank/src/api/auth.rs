@@ -1,0 +1,65 @@
+//! Authentication and roles.
+//!
+//! The API takes only bearer tokens, which a browser never adds by itself. The pages take only HTTP Basic
+//! credentials, and their forms also carry a value derived from the token, so another site cannot submit them.
+
+use crate::config::{ApiRole, ApiUser};
+use crate::error::InterbankError;
+use crate::ids;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+/// An authenticated user.
+pub(super) struct ApiCaller<'a> {
+    user: &'a ApiUser,
+    token: String,
+}
+
+impl<'a> ApiCaller<'a> {
+    fn with_token(users: &'a [ApiUser], token: &str) -> Option<Self> {
+        // The comparison's timing can reveal only something about a hash.
+        let hash = ids::hash(token.as_bytes());
+        users.iter().find(|user| user.token_sha256 == hash).map(|user| Self { user, token: token.to_owned() })
+    }
+
+    pub(super) fn bearer(users: &'a [ApiUser], authorization: &str) -> Result<Self, InterbankError> {
+        let caller =
+            authorization.strip_prefix("Bearer ").and_then(|token| Self::with_token(users, token.trim()));
+        caller.ok_or_else(|| {
+            InterbankError::Unauthenticated("the bearer token is missing or unknown".to_owned())
+        })
+    }
+
+    pub(super) fn basic(users: &'a [ApiUser], authorization: &str) -> Result<Self, InterbankError> {
+        let decoded = authorization.strip_prefix("Basic ").and_then(|text| STANDARD.decode(text.trim()).ok());
+        let credentials = decoded.and_then(|bytes| String::from_utf8(bytes).ok()).unwrap_or_default();
+        let caller = credentials.split_once(':').and_then(|(name, token)| {
+            Self::with_token(users, token).filter(|caller| caller.user.name == name)
+        });
+        caller.ok_or_else(|| {
+            InterbankError::Unauthenticated("Log in with your name and your token.".to_owned())
+        })
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.user.name
+    }
+
+    /// Returns whether the user has a role. Staff roles include the right to read.
+    pub(super) fn has(&self, role: ApiRole) -> bool {
+        self.user.roles.iter().any(|own| *own == role || (role == ApiRole::Viewer && *own != ApiRole::Cards))
+    }
+
+    pub(super) fn require(&self, role: ApiRole) -> Result<(), InterbankError> {
+        if self.has(role) {
+            return Ok(());
+        }
+        let role = format!("{role:?}").to_lowercase();
+        Err(InterbankError::Forbidden(format!("{} does not have the role {role}", self.name())))
+    }
+
+    /// Returns the value that proves that a form comes from one of this user's pages.
+    pub(super) fn form_key(&self) -> String {
+        ids::hash(format!("form\0{}", self.token).as_bytes())
+    }
+}

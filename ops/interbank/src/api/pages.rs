@@ -1,0 +1,127 @@
+//! The pages for staff: the work lists, a form for an order, and one page for each payment with everything that
+//! happened to it. They need no scripts.
+
+mod forms;
+mod views;
+
+use super::auth::ApiCaller;
+use super::payments::work_list;
+use super::{
+    FormFields, InterbankApi, authorization, decode_segment, form_fields, no_route, read_body, response,
+};
+use crate::config::ApiRole;
+use crate::engine::{OperationRequest, PaymentEngine};
+use crate::error::InterbankError;
+use crate::ids::{PaymentId, fresh_message_id};
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
+const FORM_BYTES_MAX: usize = 16 << 10;
+
+fn page(status: u16, title: &str, content: &Markup) -> Response {
+    let markup = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) " · Fen" }
+                style { (PreEscaped(include_str!("pages.css"))) }
+            }
+            body {
+                nav {
+                    a href="/" { "Interbank payments" }
+                    a href="/new" { "New payment" }
+                    form action="/find" role="search" {
+                        input name="id" required aria-label="Payment, order or transaction id" placeholder="Payment, order or transaction id" size="34";
+                        button { "Find" }
+                    }
+                }
+                main { h1 { (title) } (content) }
+            }
+        }
+    };
+    response(status, "text/html; charset=utf-8", markup.into_string())
+}
+
+fn show(id: PaymentId) -> Response {
+    Redirect::to(&format!("/payments/{id}")).into_response()
+}
+
+pub(super) async fn respond(api: &InterbankApi, parts: &Parts, body: Body) -> Response {
+    route(api, parts, body).await.unwrap_or_else(|error| {
+        let mut response = page(error.code().0, "Request failed", &html! { p role="alert" { (error) } });
+        if matches!(error, InterbankError::Unauthenticated(_)) {
+            let challenge =
+                HeaderValue::from_static("Basic realm=\"Fen interbank payments\", charset=\"UTF-8\"");
+            response.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
+        }
+        response
+    })
+}
+
+async fn route(api: &InterbankApi, parts: &Parts, body: Body) -> Result<Response, InterbankError> {
+    let caller = ApiCaller::basic(&api.users, authorization(parts))?;
+    caller.require(ApiRole::Viewer)?;
+    let engine = &*api.services()?.engine;
+    let segments: Vec<&str> = parts.uri.path().split('/').skip(1).collect();
+    if parts.method == "POST" {
+        caller.require(ApiRole::Payments)?;
+        let fields = form_fields(&String::from_utf8_lossy(&read_body(body, FORM_BYTES_MAX).await?))?;
+        if fields.get("key") != Some(&caller.form_key()) {
+            return Err(InterbankError::Forbidden(
+                "The form is not from this site. Reload the page.".to_owned(),
+            ));
+        }
+        return submit(engine, &caller, &segments, fields).await;
+    }
+    let query = form_fields(parts.uri.query().unwrap_or_default())?;
+    Ok(match segments[..] {
+        [""] => page(200, "Interbank payments", &views::overview(engine)?),
+        ["find"] => show(engine.lookup(query.get("id").map_or("", |id| id.trim()))?.id),
+        ["lists", name] => {
+            let after = query.get("after").and_then(|id| PaymentId::parse(id));
+            page(200, "Payments", &views::list(engine, work_list(name)?, name, after)?)
+        }
+        ["new"] => {
+            caller.require(ApiRole::Payments)?;
+            // The id is part of the form, so submitting it twice pays once.
+            let fields = FormFields::from([("id".to_owned(), fresh_message_id())]);
+            page(200, "New payment", &forms::order(engine, &caller, &fields))
+        }
+        ["payments", id] => {
+            let payment = engine.lookup(&decode_segment(id)?)?;
+            let content = html! { (views::payment(engine, &payment)) (forms::operations(&caller, &payment)) };
+            page(200, &views::title(&payment), &content)
+        }
+        ["messages", hash] => response(200, "text/plain; charset=utf-8", engine.message(hash)?),
+        _ => return Err(no_route()),
+    })
+}
+
+async fn submit(
+    engine: &PaymentEngine,
+    caller: &ApiCaller<'_>,
+    segments: &[&str],
+    mut fields: FormFields,
+) -> Result<Response, InterbankError> {
+    match segments {
+        ["new"] => Ok(match engine.order(forms::read_order(&fields), caller.name()).await {
+            Ok(payment) => show(payment.id),
+            Err(error) => {
+                let content = html! { p role="alert" { (error) } (forms::order(engine, caller, &fields)) };
+                page(error.code().0, "New payment", &content)
+            }
+        }),
+        ["payments", id, operation] => {
+            let [reason, account, loan, outcome, evidence] =
+                ["reason", "account", "loan", "outcome", "evidence"].map(|name| fields.remove(name));
+            let request = OperationRequest { reason, account, loan, outcome, evidence };
+            Ok(show(engine.operate(engine.lookup(id)?.id, operation, &request, caller.name()).await?.id))
+        }
+        _ => Err(no_route()),
+    }
+}

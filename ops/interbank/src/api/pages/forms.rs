@@ -1,0 +1,130 @@
+//! The form for an order, and the forms for the decisions that a payment's state allows.
+
+use crate::api::FormFields;
+use crate::api::auth::ApiCaller;
+use crate::config::ApiRole;
+use crate::engine::{OrderRequest, PaymentEngine};
+use crate::machine::PaymentPhase;
+use crate::payment::{PaymentKind, PaymentParty, PaymentRecord};
+use maud::{Markup, html};
+
+/// The name, label and necessity of each field of an order.
+const ORDER_FIELDS: [(&str, &str, bool); 8] = [
+    ("debtor_account", "Payer's account", true),
+    ("debtor_name", "Payer's name", true),
+    ("creditor_account", "Payee's account", true),
+    ("creditor_name", "Payee's name", true),
+    ("creditor_bank", "Payee's bank (BIC or routing number)", true),
+    ("amount", "Amount, such as 1234.50", true),
+    ("remittance", "Message to the payee (optional)", false),
+    ("loan", "Loan that this pays out (optional)", false),
+];
+
+pub(super) fn order(engine: &PaymentEngine, caller: &ApiCaller<'_>, fields: &FormFields) -> Markup {
+    html! {
+        p { "Paid in " (engine.rules.profile.currency) " through " (engine.rules.profile.name) "." }
+        form.order method="post" action="/new" {
+            input type="hidden" name="key" value=(caller.form_key());
+            input type="hidden" name="id" value=[fields.get("id")];
+            @for (name, label, is_required) in ORDER_FIELDS {
+                label { (label) input name=(name) value=[fields.get(name)] required[is_required]; }
+            }
+            button { "Pay" }
+        }
+    }
+}
+
+pub(super) fn read_order(fields: &FormFields) -> OrderRequest {
+    let field = |name: &str| fields.get(name).map(|value| value.trim().to_owned());
+    let party = |role: &str| {
+        let [name, account, bank] =
+            ["name", "account", "bank"].map(|part| field(&format!("{role}_{part}")).unwrap_or_default());
+        PaymentParty { name, account, bank, ..PaymentParty::default() }
+    };
+    OrderRequest {
+        // Without an id, a loan's payout gets the one that makes it unique.
+        id: field("id").filter(|_| !fields.contains_key("loan")),
+        amount: field("amount"),
+        debtor: party("debtor"),
+        creditor: party("creditor"),
+        remittance: field("remittance"),
+        loan: field("loan"),
+        ..OrderRequest::default()
+    }
+}
+
+fn choice(label: &str, name: &str, options: &[(&str, &str)]) -> Markup {
+    html! {
+        label { (label) select name=(name) required {
+            option value="" { "Choose" }
+            @for (value, text) in options { option value=(value) { (text) } }
+        } }
+    }
+}
+
+fn text_field(label: &str, name: &str) -> Markup {
+    html! { label { (label) input name=(name); } }
+}
+
+pub(super) fn operations(caller: &ApiCaller<'_>, payment: &PaymentRecord) -> Markup {
+    let (state, follow_up) = (payment.state, &payment.follow_up);
+    let is_unreturned = state.has_moved() && follow_up.returned_by.is_none();
+    let (is_incoming, is_recalled) = (payment.kind == PaymentKind::Incoming, payment.open_recall().is_some());
+    let mut forms: Vec<(&str, &str, Markup)> = Vec::new();
+    if state.phase == PaymentPhase::Held {
+        if follow_up.approved_by.is_none() && payment.ordered_by.as_deref() != Some(caller.name()) {
+            forms.push(("approve", "Approve", html! {}));
+        }
+        forms.push(("cancel", "Cancel the payment", html! {}));
+    }
+    if state.is_in_doubt() {
+        let outcome = choice("Outcome", "outcome", &[("settled", "Settled"), ("rejected", "Rejected")]);
+        let fields = html! { (outcome) (text_field("Evidence from the clearing house", "evidence")) };
+        forms.push(("resolve", if follow_up.proposal.is_some() { "Confirm" } else { "Propose" }, fields));
+    }
+    if payment.is_in_suspense() && is_unreturned {
+        forms.push((
+            "assign",
+            "Assign",
+            html! { (text_field("Account", "account")) (text_field("or loan", "loan")) },
+        ));
+    }
+    if is_incoming && is_unreturned && is_recalled {
+        let reasons = [
+            ("CUST", "The customer objects"),
+            ("AM04", "Insufficient funds"),
+            ("NOAS", "No answer from the customer"),
+            ("LEGL", "Legal reasons"),
+        ];
+        forms.push(("accept-recall", "Accept the recall and return the money", html! {}));
+        forms.push(("reject-recall", "Reject the recall", choice("Reason", "reason", &reasons)));
+    } else if is_incoming && is_unreturned {
+        let reasons = [
+            ("MS02", "The payee refuses it"),
+            ("AC01", "Wrong account"),
+            ("AC04", "Closed account"),
+            ("AM05", "Duplicate"),
+            ("RR04", "Regulatory reasons"),
+        ];
+        forms.push(("return", "Return the money", choice("Reason", "reason", &reasons)));
+    } else if payment.kind == PaymentKind::Outgoing && is_unreturned && !is_recalled {
+        let reasons = [
+            ("DUPL", "Duplicate"),
+            ("TECH", "Technical error"),
+            ("FRAD", "Fraud"),
+            ("CUST", "The payer requests it"),
+        ];
+        forms.push(("recall", "Recall", choice("Reason", "reason", &reasons)));
+    }
+    html! {
+        @if caller.has(ApiRole::Payments) && !forms.is_empty() {
+            h2 { "Actions" }
+            @for (operation, button, fields) in &forms {
+                form method="post" action={ "/payments/" (payment.id) "/" (operation) } {
+                    input type="hidden" name="key" value=(caller.form_key());
+                    (fields) button { (button) }
+                }
+            }
+        }
+    }
+}

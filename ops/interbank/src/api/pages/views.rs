@@ -1,0 +1,199 @@
+//! The read-only parts of the pages.
+
+use crate::engine::PaymentEngine;
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp};
+use crate::store::StoreTable;
+use crate::watchlist::WorkList;
+use maud::{Markup, html};
+use serde_json::Value;
+
+const OVERVIEW_ROWS_MAX: usize = 10;
+const LIST_ROWS_MAX: usize = 200;
+
+fn text(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| if value.is_null() { String::new() } else { value.to_string() }, str::to_owned)
+}
+
+fn age(seconds: i64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7_200 => format!("{} min", seconds / 60),
+        7_200..172_800 => format!("{} h", seconds / 3_600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
+fn status(payment: &PaymentRecord) -> Markup {
+    html! {
+        span class={ "status " (payment.status()) } {
+            (payment.status().replace('_', " "))
+            @if payment.state.is_in_doubt() { ", sent " (age((now_ms() - payment.sent_ms) / 1_000)) " ago" }
+            @if payment.follow_up.returned > 0 { ", returned" }
+        }
+    }
+}
+
+fn payment_link(id: &str) -> Markup {
+    html! { a href={ "/payments/" (id) } { code { (id) } } }
+}
+
+fn message_link(hash: &str) -> Markup {
+    html! { a href={ "/messages/" (hash) } { "Message " code { (hash.get(..12).unwrap_or(hash)) } } }
+}
+
+pub(super) fn title(payment: &PaymentRecord) -> String {
+    let kind = match payment.kind {
+        PaymentKind::Outgoing => "Outgoing payment",
+        PaymentKind::Incoming => "Incoming payment",
+        PaymentKind::OutgoingReturn => "Outgoing return",
+        PaymentKind::IncomingReturn => "Incoming return",
+    };
+    format!("{kind} of {}", payment.money())
+}
+
+fn table(payments: &[PaymentRecord]) -> Markup {
+    html! {
+        table {
+            tr { th { "Payment" } th { "Payer" } th { "Payee" } th { "Status" } th { "Age" } }
+            @for payment in payments {
+                tr {
+                    td { a href={ "/payments/" (payment.id) } { (title(payment)) } }
+                    td { (payment.terms.debtor.name) }
+                    td { (payment.terms.creditor.name) }
+                    td { (status(payment)) }
+                    td { (age((now_ms() - payment.created_ms) / 1_000)) }
+                }
+            }
+        }
+    }
+}
+
+pub(super) fn list(
+    engine: &PaymentEngine,
+    list: Option<WorkList>,
+    name: &str,
+    after: Option<PaymentId>,
+) -> Result<Markup, InterbankError> {
+    let payments = engine.list(list, after, LIST_ROWS_MAX)?;
+    Ok(html! {
+        (table(&payments))
+        @if let Some(last) = payments.get(LIST_ROWS_MAX - 1) {
+            p { a href={ "/lists/" (name) "?after=" (last.id) } { "Next page" } }
+        }
+    })
+}
+
+pub(super) fn overview(engine: &PaymentEngine) -> Result<Markup, InterbankError> {
+    let (status, currency) = (engine.status()?, &engine.rules.profile.currency);
+    let rejected = engine.newest(StoreTable::RejectedMessages, OVERVIEW_ROWS_MAX)?;
+    Ok(html! {
+        @for key in ["transport_error", "failure"] {
+            @if let Some(error) = status[key].as_str() { p role="alert" { (error) } }
+        }
+        dl {
+            dt { "Scheme" } dd { (engine.rules.profile.name) }
+            @for (key, label) in [("position", "Settlement position"), ("reserved", "Reserved"), ("available", "Available within the limit")] {
+                @if let Some(amount) = status[key].as_str() { dt { (label) } dd { (amount) " " (currency) } }
+            }
+            @if status["in_doubt"] != 0 {
+                dt { "Oldest payment in doubt" } dd { (age(status["oldest_in_doubt_seconds"].as_i64().unwrap_or(0))) }
+            }
+            dt { "Screening" } dd { @if engine.screening.is_some() { "On" } @else { "Off" } }
+        }
+        @for (list, name, heading) in WorkList::ALL {
+            h2 { a href={ "/lists/" (name) } { (heading) } ": " (text(&status[name])) }
+            @if status[name] != 0 { (table(&engine.list(Some(list), None, OVERVIEW_ROWS_MAX)?)) }
+        }
+        p { a href="/lists/all" { "All payments" } }
+        h2 { "Reconciliations" }
+        @for report in engine.newest(StoreTable::Reconciliations, OVERVIEW_ROWS_MAX)? { (reconciliation(&report)) }
+        @if !rejected.is_empty() {
+            h2 { "Rejected and unmatched messages" }
+            table {
+                @for entry in &rejected {
+                    tr { td { time { (text(&entry["at"])) } } td { (text(&entry["text"])) } td { (message_link(&text(&entry["message"]))) } }
+                }
+            }
+        }
+    })
+}
+
+fn reconciliation(report: &Value) -> Markup {
+    html! {
+        p {
+            "Statement " (text(&report["statement"])) ": " (text(&report["matched"])) " entries matched, "
+            (text(&report["difference_count"])) " differences. " (message_link(&text(&report["message"])))
+        }
+        table {
+            @for difference in report["differences"].as_array().into_iter().flatten().take(OVERVIEW_ROWS_MAX) {
+                tr {
+                    td { (text(&difference["kind"]).replace('_', " ")) }
+                    td {
+                        @if let Some(id) = difference["payment"].as_str() { (payment_link(id)) }
+                        @else { (text(&difference["transaction_id"])) }
+                    }
+                    td.amount { (text(&difference["amount"])) }
+                }
+            }
+        }
+    }
+}
+
+fn party(party: &PaymentParty) -> String {
+    let parts = [&party.name, &party.account, &party.bank].map(String::as_str);
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn payment(engine: &PaymentEngine, payment: &PaymentRecord) -> Markup {
+    let (terms, follow_up) = (&payment.terms, &payment.follow_up);
+    let recall = follow_up.recall.as_ref().map(|recall| {
+        let status = format!("{:?}", recall.status).to_lowercase();
+        format!("{}, {status}; to be answered by {}", recall.reason, recall.answer_by)
+    });
+    let facts = [
+        ("Reason", payment.reason.as_ref().map(|reason| format!("{} {}", reason.code, reason.text))),
+        ("Payer", Some(party(&terms.debtor))),
+        ("Payee", Some(party(&terms.creditor))),
+        ("Message to the payee", terms.remittance.clone()),
+        ("Reference", terms.reference.clone()),
+        ("Loan", payment.loan.map(|loan| loan.to_string())),
+        ("Recall", recall),
+        ("Payment id", Some(payment.id.to_string())),
+        ("Order id", payment.order_id.clone()),
+        (
+            "Transaction id",
+            Some(payment.references.transaction_id.clone()).filter(|_| !payment.kind.is_outgoing()),
+        ),
+        ("End-to-end id", Some(terms.end_to_end_id.clone())),
+        ("Settlement date", payment.references.settlement_date.clone()),
+        ("Statement", payment.statement.clone()),
+    ];
+    html! {
+        @if let Some(problem) = engine.problem(payment.id) { p role="alert" { "The next step keeps failing: " (problem) } }
+        dl {
+            dt { "Status" } dd { (status(payment)) }
+            @for (label, value) in &facts { @if let Some(value) = value { dt { (label) } dd { (value) } } }
+            @for (label, id) in [("Return of", follow_up.original), ("Returned by", follow_up.returned_by)] {
+                @if let Some(id) = id { dt { (label) } dd { (payment_link(&id.to_string())) } }
+            }
+        }
+        h2 { "History" }
+        table {
+            tr { th { "Time (UTC)" } th { "Event" } th { "Evidence" } }
+            @for line in &payment.history {
+                tr {
+                    td { time { (timestamp(line.at_ms).strftime("%Y-%m-%d %H:%M:%S%.3f")) } }
+                    td { (line.text) }
+                    td {
+                        @if let Some(hash) = &line.message { (message_link(hash)) }
+                        @if let Some(transfer) = &line.transfer { "Transfer " code { (transfer) } }
+                    }
+                }
+            }
+        }
+    }
+}

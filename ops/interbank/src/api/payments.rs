@@ -1,0 +1,104 @@
+//! The API's routes for payments, messages and reconciliations.
+
+use super::{decode_segment, error_json, form_fields, json_response, no_route, response};
+use crate::engine::{OperationRequest, OrderRequest, PaymentEngine, run_all};
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::payment::{PaymentRecord, now_ms, timestamp};
+use crate::payment_file;
+use crate::store::StoreTable;
+use crate::watchlist::WorkList;
+use axum::http::request::Parts;
+use axum::response::Response;
+use bytes::Bytes;
+use serde_json::{Value, json};
+
+const ITEMS_DEFAULT: usize = 100;
+const ITEMS_MAX: usize = 10_000;
+
+fn parse<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, InterbankError> {
+    serde_json::from_slice(body).map_err(|error| InterbankError::invalid("body", error))
+}
+
+/// Returns the list with a name, or `None` for all payments.
+pub(super) fn work_list(name: &str) -> Result<Option<WorkList>, InterbankError> {
+    match WorkList::ALL.into_iter().find(|(_, other, _)| *other == name) {
+        Some((list, ..)) => Ok(Some(list)),
+        None if name == "all" => Ok(None),
+        None => Err(InterbankError::invalid(
+            "list",
+            "expected open, in_doubt, held, suspense, recalls, owed or all",
+        )),
+    }
+}
+
+/// Handles a request of an authorised caller.
+pub(super) async fn call(
+    engine: &PaymentEngine,
+    parts: &Parts,
+    segments: &[&str],
+    body: Bytes,
+    user: &str,
+) -> Result<Response, InterbankError> {
+    let mut query = form_fields(parts.uri.query().unwrap_or_default())?;
+    let limit = query.get("limit").map_or(Some(ITEMS_DEFAULT), |text| text.parse().ok());
+    let limit = limit.filter(|limit| *limit <= ITEMS_MAX);
+    let limit = limit.ok_or_else(|| InterbankError::invalid("limit", "expected a number up to 10,000"))?;
+    let value = match (parts.method.as_str(), segments) {
+        ("POST", ["payments"]) if body.trim_ascii_start().starts_with(b"[") => {
+            let orders: Vec<OrderRequest> = parse(&body)?;
+            if orders.len() > ITEMS_MAX {
+                return Err(InterbankError::invalid("body", "a request has at most 10,000 orders"));
+            }
+            order_all(engine, orders, user).await.into()
+        }
+        ("POST", ["payments"]) => engine.order(parse(&body)?, user).await?.to_json(),
+        ("POST", ["payments", id, operation]) => {
+            let request = if body.is_empty() { OperationRequest::default() } else { parse(&body)? };
+            engine
+                .operate(engine.lookup(&decode_segment(id)?)?.id, operation, &request, user)
+                .await?
+                .to_json()
+        }
+        ("POST", ["files"]) => {
+            let (today, content) = (engine.rules.profile.calendar.date(timestamp(now_ms())), body.clone());
+            let task = tokio::task::spawn_blocking(move || payment_file::read(&content, today));
+            let file = task.await.map_err(|error| InterbankError::unavailable("file", error))??;
+            engine.register_file(&file.id, &body).await?;
+            json!({"file": file.id, "payments": order_all(engine, file.orders, user).await})
+        }
+        ("GET", ["payments"]) => {
+            let list = work_list(query.get("list").map_or("open", String::as_str))?;
+            let after = query.remove("after").map(PaymentId::try_from).transpose();
+            let payments =
+                engine.list(list, after.map_err(|cause| InterbankError::invalid("after", cause))?, limit)?;
+            json!({"payments": payments.iter().map(PaymentRecord::to_json).collect::<Vec<_>>()})
+        }
+        ("GET", ["payments", id]) => {
+            let payment = engine.lookup(&decode_segment(id)?)?;
+            let mut value = payment.to_json();
+            value["failure"] = engine.problem(payment.id).into();
+            value
+        }
+        ("GET", ["messages", hash]) => {
+            return Ok(response(200, "text/plain; charset=utf-8", engine.message(hash)?));
+        }
+        ("GET", ["rejected-messages"]) => {
+            json!({"messages": engine.newest(StoreTable::RejectedMessages, limit)?})
+        }
+        ("GET", ["reconciliations"]) => {
+            json!({"reconciliations": engine.newest(StoreTable::Reconciliations, limit)?})
+        }
+        _ => return Err(no_route()),
+    };
+    Ok(json_response(200, &value))
+}
+
+/// Places the orders concurrently, and returns a payment or an error for each.
+async fn order_all(engine: &PaymentEngine, orders: Vec<OrderRequest>, user: &str) -> Vec<Value> {
+    let work = orders.into_iter().map(|order| engine.order(order, user)).collect();
+    let results = run_all(work).await.into_iter();
+    results
+        .map(|result| result.map_or_else(|error| error_json(&error), |payment| payment.to_json()))
+        .collect()
+}

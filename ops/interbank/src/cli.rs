@@ -1,0 +1,219 @@
+//! The command line. Without a command it runs the service; each command is one call to the running service.
+
+mod output;
+
+use crate::arguments::{InterbankArguments, InterbankOrder, InterbankTask};
+use crate::config::InterbankConfig;
+use crate::error::InterbankError;
+use crate::http::HttpClient;
+use crate::{cards, ids, screening, service};
+use bytes::Bytes;
+use clap::Parser;
+use http_body_util::Full;
+use hyper::Request;
+use ring::rand::{SecureRandom as _, SystemRandom};
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+use std::fs::{self, OpenOptions};
+use std::io::Write as _;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::time::Duration;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+
+const TOKEN_VARIABLE: &str = "FEN_INTERBANK_TOKEN";
+/// Long enough for a large file or list.
+const REQUEST_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// Exchanges payments with other banks.
+#[derive(Parser, Debug)]
+#[command(name = "fen-interbank", version, term_width = 0)]
+struct FenInterbank {
+    /// Print the result as JSON.
+    #[arg(long, global = true)]
+    json: bool,
+    /// The file with the user's token.
+    #[arg(long, global = true, value_name = "FILE")]
+    token: Option<PathBuf>,
+    #[command(flatten)]
+    arguments: InterbankArguments,
+}
+
+/// The method, path and body of a request.
+type ServiceCall = (&'static str, String, Vec<u8>);
+
+/// Runs the program with the process's arguments.
+pub fn main() -> ExitCode {
+    let program = FenInterbank::parse();
+    let log =
+        tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false).with_target(false);
+    tracing_subscriber::registry()
+        .with(log)
+        .with(Targets::new().with_target("fen_interbank", LevelFilter::INFO))
+        .init();
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    let result = runtime.map_err(|error| InterbankError::unavailable("threads", error)).and_then(|runtime| {
+        let result = runtime.block_on(run(&program));
+        // Background threads still use the runtime. They end with the process.
+        std::mem::forget(runtime);
+        result
+    });
+    match result {
+        Ok((output, exit_code)) => {
+            let _closed_pipe = std::io::stdout().write_all(&output);
+            exit_code.into()
+        }
+        Err(error) => {
+            eprintln!("fen interbank: {error}");
+            error.exit_code().into()
+        }
+    }
+}
+
+/// Returns the output and the exit code.
+async fn run(program: &FenInterbank) -> Result<(Vec<u8>, u8), InterbankError> {
+    if let Some(InterbankTask::User { name, role, out }) = &program.arguments.task {
+        return Ok((create_user(name, role, out, program.json)?.into_bytes(), 0));
+    }
+    let config = InterbankConfig::read(&program.arguments.config)?;
+    let Some(task) = &program.arguments.task else {
+        return service::run(config).await.map(|()| (Vec::new(), 0));
+    };
+    let body = send(&config, program.token.as_deref(), request(task)?).await?;
+    if matches!(task, InterbankTask::Message { hash: Some(_) }) {
+        return Ok((body.to_vec(), 0));
+    }
+    let value: Value =
+        serde_json::from_slice(&body).map_err(|error| InterbankError::unavailable("response", error))?;
+    let exit_code = if matches!(task, InterbankTask::Pay(_) | InterbankTask::PayFile { .. }) {
+        output::exit_code(&value)
+    } else {
+        0
+    };
+    let text = if program.json { format!("{value}\n") } else { output::format(&value) };
+    Ok((text.into_bytes(), exit_code))
+}
+
+fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Result<String, InterbankError> {
+    if name.is_empty() || name.chars().any(|character| character == ':' || character.is_control()) {
+        return Err(InterbankError::invalid("name", "it must not be empty or contain a colon"));
+    }
+    let mut secret = [0; 32];
+    SystemRandom::new()
+        .fill(&mut secret)
+        .map_err(|error| InterbankError::unavailable("random numbers", error))?;
+    let token = ids::hex(&secret);
+    let written = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
+    written
+        .and_then(|mut out| writeln!(out, "{token}"))
+        .map_err(|error| InterbankError::invalid(file.display(), error))?;
+    let (name, hash, roles) = (json!(name), json!(ids::hash(token.as_bytes())), json!(roles));
+    Ok(if as_json {
+        format!("{}\n", json!({"name": name, "token_sha256": hash, "roles": roles}))
+    } else {
+        format!("\n[[user]]\nname = {name}\ntoken_sha256 = {hash}\nroles = {roles}\n")
+    })
+}
+
+/// Escapes a segment of a path or a value of a query string.
+fn escape(text: &str) -> String {
+    text.bytes().fold(String::new(), |mut escaped, byte| {
+        let _infallible = write!(escaped, "%{byte:02X}");
+        escaped
+    })
+}
+
+fn order_json(order: &InterbankOrder) -> Value {
+    json!({
+        "id": order.id, "amount": order.amount, "loan": order.loan,
+        "debtor": {"name": order.from_name, "account": order.from},
+        "creditor": {"name": order.to_name, "account": order.to, "bank": order.to_bank},
+        "remittance": order.remittance, "reference": order.reference,
+    })
+}
+
+fn request(task: &InterbankTask) -> Result<ServiceCall, InterbankError> {
+    use InterbankTask as T;
+    let get = |path: &str| ("GET", format!("/v1/{path}"), Vec::new());
+    let operation = |payment: &str, name: &str, body: Value| {
+        ("POST", format!("/v1/payments/{}/{name}", escape(payment)), body.to_string().into_bytes())
+    };
+    Ok(match task {
+        T::Status | T::User { .. } => get("status"),
+        T::Pay(order) => ("POST", "/v1/payments".to_owned(), order_json(order).to_string().into_bytes()),
+        T::PayFile { file } => {
+            let content = fs::read(file).map_err(|error| InterbankError::invalid(file.display(), error))?;
+            ("POST", "/v1/files".to_owned(), content)
+        }
+        T::Show { payment } => get(&format!("payments/{}", escape(payment))),
+        T::List { list, limit, after } => get(&format!(
+            "payments?list={list}&limit={limit}&after={}",
+            escape(after.as_deref().unwrap_or_default())
+        )),
+        T::Approve { payment } => operation(payment, "approve", json!({})),
+        T::Cancel { payment } => operation(payment, "cancel", json!({})),
+        T::Return { payment, code } => operation(payment, "return", json!({"reason": code})),
+        T::Recall { payment, code } => operation(payment, "recall", json!({"reason": code})),
+        T::AcceptRecall { payment } => operation(payment, "accept-recall", json!({})),
+        T::RejectRecall { payment, code } => operation(payment, "reject-recall", json!({"reason": code})),
+        T::Assign { payment, account, loan } => {
+            operation(payment, "assign", json!({"account": account, "loan": loan}))
+        }
+        T::Resolve { payment, outcome, evidence } => {
+            operation(payment, "resolve", json!({"outcome": outcome, "evidence": evidence}))
+        }
+        T::Reconciliations => get("reconciliations?limit=10"),
+        T::Message { hash: None } => get("rejected-messages"),
+        T::Message { hash: Some(hash) } if hash.bytes().all(|byte| byte.is_ascii_hexdigit()) => {
+            get(&format!("messages/{hash}"))
+        }
+        T::Message { hash: Some(_) } => {
+            return Err(InterbankError::invalid("hash", "expected 64 hexadecimal digits"));
+        }
+        T::Screening(action) => screening::request(action).map_err(InterbankError::Invalid)?,
+        T::Card(command) => cards::request(command).map_err(InterbankError::Invalid)?,
+    })
+}
+
+async fn send(
+    config: &InterbankConfig,
+    token_file: Option<&Path>,
+    call: ServiceCall,
+) -> Result<Bytes, InterbankError> {
+    let token = match token_file {
+        Some(file) => {
+            fs::read_to_string(file).map_err(|error| InterbankError::invalid(file.display(), error))?
+        }
+        None => std::env::var(TOKEN_VARIABLE).map_err(|_| {
+            InterbankError::Invalid(format!("give a user's token with --token or {TOKEN_VARIABLE}"))
+        })?,
+    };
+    let (origin, ca) = match &config.tls {
+        None => (format!("http://{}", config.listen), None),
+        Some(tls) => {
+            let name = tls.name.as_deref().unwrap_or("localhost");
+            (
+                format!("https://{name}:{}", config.listen.port()),
+                Some(tls.ca.as_ref().unwrap_or(&tls.certificate).as_path()),
+            )
+        }
+    };
+    let (method, path, body) = call;
+    let request = Request::builder().method(method).uri(format!("{origin}{path}"));
+    let request =
+        request.header("authorization", format!("Bearer {}", token.trim())).body(Full::new(body.into()));
+    let request = request.map_err(|error| InterbankError::invalid("request", error))?;
+    let response = HttpClient::new(ca, None)?.send(request, REQUEST_TIMEOUT).await;
+    let (status, body) = response
+        .map_err(|error| InterbankError::unavailable(format!("no service responds at {origin}"), error))?;
+    if (200..300).contains(&status) {
+        return Ok(body);
+    }
+    let value: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let message =
+        value["error"]["message"].as_str().map_or_else(|| format!("HTTP status {status}"), str::to_owned);
+    Err(InterbankError::from_status(status, message))
+}

@@ -1,0 +1,248 @@
+//! The configuration file, as described in `docs/interbank.md`. Unknown keys are rejected, and paths are
+//! relative to the file's directory.
+
+use crate::error::InterbankError;
+use crate::scheme::Profile;
+use crate::{cards, screening};
+use fen_book::AccountId;
+use fen_payments::values;
+use fen_terms::Currency;
+use serde::Deserialize;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+
+/// The complete configuration.
+#[derive(Deserialize, Debug)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct InterbankConfig {
+    pub(crate) cluster: Vec<String>,
+    pub(crate) certificates: Option<PathBuf>,
+    pub(crate) token: Option<PathBuf>,
+    pub(crate) state: PathBuf,
+    #[serde(default = "default_listen")]
+    pub(crate) listen: SocketAddr,
+    pub(crate) tls: Option<ListenerTls>,
+    scheme: String,
+    bank: String,
+    clearing_house: String,
+    iban_bank_code: Option<String>,
+    position_limit: Option<String>,
+    approve_above: Option<String>,
+    #[serde(default)]
+    recalls: RecallPolicy,
+    accounts: AccountsConfig,
+    pub(crate) transport: TransportConfig,
+    #[serde(default)]
+    pub(crate) user: Vec<ApiUser>,
+    pub(crate) screening: Option<screening::ScreeningConfig>,
+    pub(crate) cards: Option<cards::CardsConfig>,
+}
+
+fn default_listen() -> SocketAddr {
+    SocketAddr::from(([127, 0, 0, 1], 7490))
+}
+
+/// The certificate of the API and the pages.
+#[derive(Deserialize, Debug)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ListenerTls {
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: PathBuf,
+    /// The CA that the command line trusts, and the name that it expects in the certificate.
+    pub(crate) ca: Option<PathBuf>,
+    pub(crate) name: Option<String>,
+}
+
+/// Who decides on another bank's recall.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize, Debug)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RecallPolicy {
+    #[default]
+    Manual,
+    Accept,
+}
+
+/// An account id. TOML integers have only 64 bits, so it may be a string.
+#[derive(Deserialize, Debug)]
+#[serde(untagged)]
+enum AccountSetting {
+    Number(u64),
+    Text(String),
+}
+
+#[derive(Deserialize, Debug)]
+#[serde(deny_unknown_fields)]
+struct AccountsConfig {
+    settlement: AccountSetting,
+    in_doubt: AccountSetting,
+    suspense: AccountSetting,
+}
+
+/// Either the two directories, or the five keys for HTTPS.
+#[derive(Deserialize, Debug)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct TransportConfig {
+    pub(crate) inbox: Option<PathBuf>,
+    pub(crate) outbox: Option<PathBuf>,
+    pub(crate) url: Option<String>,
+    pub(crate) listen: Option<SocketAddr>,
+    pub(crate) ca: Option<PathBuf>,
+    pub(crate) certificate: Option<PathBuf>,
+    pub(crate) key: Option<PathBuf>,
+}
+
+/// A person or program that may use the API and the pages.
+#[derive(Clone, Deserialize, Debug)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ApiUser {
+    pub(crate) name: String,
+    pub(crate) token_sha256: String,
+    pub(crate) roles: Vec<ApiRole>,
+}
+
+/// A set of permissions.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize, Debug)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum ApiRole {
+    Viewer,
+    Payments,
+    Compliance,
+    Cards,
+}
+
+/// The bank's own accounts for one scheme.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct SchemeAccounts {
+    pub(crate) settlement: AccountId,
+    pub(crate) in_doubt: AccountId,
+    pub(crate) suspense: AccountId,
+}
+
+/// The validated rules for payments.
+#[derive(Debug)]
+pub(crate) struct PaymentRules {
+    pub(crate) profile: Profile,
+    pub(crate) currency: Currency,
+    pub(crate) bank: String,
+    pub(crate) clearing_house: String,
+    iban_bank_code: Option<String>,
+    pub(crate) position_limit: Option<u128>,
+    pub(crate) approve_above: Option<u128>,
+    pub(crate) recalls: RecallPolicy,
+    pub(crate) accounts: SchemeAccounts,
+}
+
+impl InterbankConfig {
+    /// Reads and checks a configuration file.
+    pub(crate) fn read(file: &Path) -> Result<Self, InterbankError> {
+        let invalid = |cause: String| InterbankError::invalid(file.display(), cause);
+        let text = std::fs::read_to_string(file).map_err(|error| invalid(error.to_string()))?;
+        Self::parse(&text, file.parent().unwrap_or(Path::new("."))).map_err(invalid)
+    }
+
+    pub(crate) fn parse(text: &str, base: &Path) -> Result<Self, String> {
+        let mut config: Self = toml::from_str(text).map_err(|error| error.to_string())?;
+        let TransportConfig { inbox, outbox, ca, certificate, key, .. } = &mut config.transport;
+        let optional = [&mut config.certificates, &mut config.token, inbox, outbox, ca, certificate, key];
+        let mut paths: Vec<&mut PathBuf> = optional.into_iter().flatten().collect();
+        paths.push(&mut config.state);
+        if let Some(tls) = &mut config.tls {
+            paths.extend([&mut tls.certificate, &mut tls.key].into_iter().chain(&mut tls.ca));
+        }
+        for path in paths {
+            *path = base.join(&path);
+        }
+        if Profile::builtin(&config.scheme).is_none() {
+            config.scheme = base.join(&config.scheme).display().to_string();
+        }
+        if config.tls.is_none() && !config.listen.ip().is_loopback() {
+            return Err("listen: an address other than loopback needs the table [tls]".to_owned());
+        }
+        for (index, user) in config.user.iter().enumerate() {
+            let hash = &user.token_sha256;
+            if hash.len() != 64 || !hash.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
+                return Err(format!("user '{}': token_sha256 must have 64 lower-case hex digits", user.name));
+            }
+            if config.user[..index].iter().any(|other| other.token_sha256 == *hash) {
+                return Err(format!("user '{}': another user has the same token", user.name));
+            }
+        }
+        Ok(config)
+    }
+
+    /// Loads the scheme's profile and converts the settings that depend on it.
+    pub(crate) fn rules(&self) -> Result<PaymentRules, InterbankError> {
+        let profile =
+            Profile::load(&self.scheme).map_err(|error| InterbankError::invalid("scheme", error))?;
+        let currency = Currency::from_code(&profile.currency)
+            .ok_or_else(|| InterbankError::invalid("scheme", "the currency is not in ISO 4217"))?;
+        for (key, id) in [("bank", &self.bank), ("clearing_house", &self.clearing_house)] {
+            if !profile.is_agent(id) {
+                return Err(InterbankError::invalid(key, "not a BIC or routing number of this scheme"));
+            }
+        }
+        let amount = |key: &str, text: &Option<String>| {
+            let minor = text.as_deref().map(|text| values::decimal(text, currency.decimals())).transpose();
+            minor.map_err(|cause| InterbankError::invalid(key, cause))
+        };
+        let account = |key: &str, setting: &AccountSetting| {
+            let id = match setting {
+                AccountSetting::Number(number) => Some(u128::from(*number)),
+                AccountSetting::Text(text) => values::id(text).or_else(|| values::lenient_iban(text)),
+            };
+            id.map(AccountId::new)
+                .ok_or_else(|| InterbankError::invalid(key, "expected an account id or IBAN"))
+        };
+        let accounts = SchemeAccounts {
+            settlement: account("accounts.settlement", &self.accounts.settlement)?,
+            in_doubt: account("accounts.in_doubt", &self.accounts.in_doubt)?,
+            suspense: account("accounts.suspense", &self.accounts.suspense)?,
+        };
+        let SchemeAccounts { settlement, in_doubt, suspense } = accounts;
+        if settlement == in_doubt || settlement == suspense || in_doubt == suspense {
+            return Err(InterbankError::invalid("accounts", "the three accounts must differ"));
+        }
+        Ok(PaymentRules {
+            position_limit: amount("position_limit", &self.position_limit)?,
+            approve_above: amount("approve_above", &self.approve_above)?,
+            profile,
+            currency,
+            bank: self.bank.clone(),
+            clearing_house: self.clearing_house.clone(),
+            iban_bank_code: self.iban_bank_code.clone(),
+            recalls: self.recalls,
+            accounts,
+        })
+    }
+}
+
+/// Returns a bank's id in the form used for comparison: a BIC without the default branch code.
+pub(crate) fn bank_key(id: &str) -> &str {
+    id.strip_suffix("XXX").filter(|_| id.len() == 11).unwrap_or(id)
+}
+
+impl PaymentRules {
+    /// Returns the ledger account for an account number of this bank. The settlement account and the account
+    /// for payments in doubt have no number.
+    pub(crate) fn account(&self, number: &str) -> Option<AccountId> {
+        let id = match values::iban_account(number) {
+            Ok(derived) => {
+                let code = self.iban_bank_code.as_deref();
+                let digits = code.and_then(|code| number.get(4..)?.strip_prefix(code));
+                digits.and_then(|digits| digits.parse().ok()).unwrap_or(derived)
+            }
+            Err(_) => values::id(number)?,
+        };
+        Some(AccountId::new(id)).filter(|id| ![self.accounts.settlement, self.accounts.in_doubt].contains(id))
+    }
+
+    pub(crate) fn is_own_bank(&self, id: &str) -> bool {
+        bank_key(id) == bank_key(&self.bank)
+    }
+
+    /// Formats a signed amount of the scheme's currency as a plain decimal.
+    pub(crate) fn decimal(&self, minor: i128) -> String {
+        let sign = if minor < 0 { "-" } else { "" };
+        format!("{sign}{}", values::format_decimal(minor.unsigned_abs(), self.currency.decimals()))
+    }
+}

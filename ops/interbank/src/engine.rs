@@ -1,0 +1,399 @@
+//! Runs payments: applies events to the [state machine](crate::machine), stores each state, and performs its
+//! action.
+//!
+//! One task at a time works on a payment, under the payment's lock. Tasks of different payments share ledger
+//! requests and journal flushes. A task must run to its end, so callers that can be cancelled spawn it.
+//!
+//! **Invariants.** A state, the messages that it sends and its entries in the work lists are one commit. No
+//! ledger transfer is sent and no message leaves before the state that requires it is durable.
+
+mod compose;
+mod inbound;
+mod incoming;
+mod operations;
+mod orders;
+mod reconcile;
+mod returns;
+mod status;
+#[cfg(test)]
+mod tests;
+mod timers;
+
+pub(crate) use operations::OperationRequest;
+pub(crate) use orders::OrderRequest;
+
+use crate::config::PaymentRules;
+use crate::error::InterbankError;
+use crate::ids::{self, PaymentId};
+use crate::iso::{self, reason};
+use crate::ledger::{PostingResult, SchemeLedger};
+use crate::machine::{Announcement, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, step};
+use crate::payment::{PaymentReason, PaymentRecord, now_ms};
+use crate::position::PositionLimit;
+use crate::scheme;
+use crate::screening::{PaymentParties, Screening, Verdict};
+use crate::store::{PaymentStore, StoreTable, StoreWrite, locked};
+use crate::watchlist::{Watchlist, WorkList};
+use bytes::Bytes;
+use fen_book::AccountId;
+use std::collections::HashMap;
+use std::pin::Pin;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use tokio::sync::{OwnedMutexGuard, RwLock, Semaphore, mpsc};
+
+/// The maximum number of messages, and of timers, that are processed at once.
+const TASKS_MAX: usize = 8_192;
+/// The number of transactions of one message or request that are processed at once.
+const CONCURRENT_ITEMS_MAX: usize = 1_024;
+
+/// A unit of work. Boxing keeps the futures, and the time to compile them, small.
+pub(crate) type EngineWork<'a, T = ()> = Pin<Box<dyn Future<Output = Result<T, InterbankError>> + Send + 'a>>;
+
+/// A message for the clearing house.
+#[derive(Clone, Debug)]
+pub(crate) struct OutboundMessage {
+    pub(crate) hash: String,
+    pub(crate) bytes: Bytes,
+}
+
+/// Counts since the program started, and the sizes of the message queues.
+#[derive(Default)]
+struct EngineCounters {
+    inbox: AtomicU64,
+    outbox: AtomicU64,
+    received: AtomicU64,
+    sent: AtomicU64,
+    rejected_messages: AtomicU64,
+}
+
+type PaymentLocks = Mutex<HashMap<PaymentId, Arc<tokio::sync::Mutex<()>>>>;
+
+/// The active instance. See the module documentation.
+pub(crate) struct PaymentEngine {
+    pub(crate) rules: Arc<PaymentRules>,
+    pub(crate) store: PaymentStore,
+    pub(crate) screening: Option<Arc<Screening>>,
+    ledger: SchemeLedger,
+    position: PositionLimit,
+    watchlist: Mutex<Watchlist>,
+    locks: PaymentLocks,
+    /// Shared from a posting until its state is stored, and exclusive while the position is reconciled.
+    postings: RwLock<()>,
+    message_permits: Arc<Semaphore>,
+    outbox: mpsc::UnboundedSender<OutboundMessage>,
+    transport_error: Mutex<Option<String>>,
+    counters: EngineCounters,
+}
+
+/// The exclusive right to change a payment.
+struct PaymentLock<'a> {
+    locks: &'a PaymentLocks,
+    id: PaymentId,
+    guard: Option<OwnedMutexGuard<()>>,
+}
+
+impl Drop for PaymentLock<'_> {
+    fn drop(&mut self) {
+        let mut locks = locked(self.locks);
+        self.guard = None;
+        if locks.get(&self.id).is_some_and(|lock| Arc::strong_count(lock) == 1) {
+            locks.remove(&self.id);
+        }
+    }
+}
+
+/// Writes and messages that are committed together.
+#[derive(Default)]
+struct StagedChanges {
+    writes: Vec<StoreWrite>,
+    messages: Vec<OutboundMessage>,
+}
+
+/// A locked payment with its uncommitted changes.
+struct PaymentEdit<'a> {
+    payment: PaymentRecord,
+    staged: StagedChanges,
+    _lock: PaymentLock<'a>,
+}
+
+impl<'a> PaymentLock<'a> {
+    fn edit(self, payment: PaymentRecord) -> PaymentEdit<'a> {
+        PaymentEdit { payment, staged: StagedChanges::default(), _lock: self }
+    }
+}
+
+/// Runs the work concurrently, and returns the results in order.
+pub(crate) async fn run_all<T>(mut work: Vec<EngineWork<'_, T>>) -> Vec<Result<T, InterbankError>> {
+    let mut results = Vec::with_capacity(work.len());
+    while !work.is_empty() {
+        let chunk: Vec<_> = work.drain(..work.len().min(CONCURRENT_ITEMS_MAX)).collect();
+        results.extend(futures_util::future::join_all(chunk).await);
+    }
+    results
+}
+
+fn encode(payment: &PaymentRecord) -> Result<StoreWrite, InterbankError> {
+    let bytes =
+        serde_json::to_vec(payment).map_err(|error| InterbankError::unavailable(payment.id, error))?;
+    Ok(StoreTable::Payments.put(&payment.id.bytes(), bytes))
+}
+
+impl PaymentEngine {
+    /// Resumes the work in the store, and returns the engine with the queue of messages to deliver.
+    pub(crate) async fn start(
+        rules: Arc<PaymentRules>,
+        store: PaymentStore,
+        ledger: SchemeLedger,
+        screening: Option<Arc<Screening>>,
+    ) -> Result<(Arc<Self>, mpsc::UnboundedReceiver<OutboundMessage>), InterbankError> {
+        let (outbox, messages) = mpsc::unbounded_channel();
+        let engine = Arc::new(Self {
+            rules,
+            store,
+            screening,
+            ledger,
+            position: PositionLimit::default(),
+            watchlist: Mutex::default(),
+            locks: Mutex::default(),
+            postings: RwLock::default(),
+            message_permits: Arc::new(Semaphore::new(TASKS_MAX)),
+            outbox,
+            transport_error: Mutex::default(),
+            counters: EngineCounters::default(),
+        });
+        for id in
+            engine.store.all_keys(StoreTable::Watched)?.iter().filter_map(|key| PaymentId::from_key(key))
+        {
+            let payment = engine.require(id)?;
+            if payment.state.phase == PaymentPhase::Reserving {
+                engine.position.resume(id, payment.terms.amount);
+            }
+            locked(&engine.watchlist).update(&payment, Some(0));
+        }
+        engine.position.read(&engine.ledger).await?;
+        for message in engine.stored_messages(StoreTable::Outbox)? {
+            engine.queue(message);
+        }
+        for OutboundMessage { hash, bytes } in engine.stored_messages(StoreTable::Inbox)? {
+            engine.spawn_processing(hash, bytes, None);
+        }
+        Ok((engine, messages))
+    }
+
+    fn stored_messages(&self, queue: StoreTable) -> Result<Vec<OutboundMessage>, InterbankError> {
+        let read = |key: Vec<u8>| {
+            let hash = String::from_utf8_lossy(&key).into_owned();
+            Ok(OutboundMessage { bytes: self.message(&hash)?.into(), hash })
+        };
+        self.store.all_keys(queue)?.into_iter().map(read).collect()
+    }
+
+    /// Returns a stored message.
+    pub(crate) fn message(&self, hash: &str) -> Result<Vec<u8>, InterbankError> {
+        let bytes = self.store.get(StoreTable::Messages, hash.as_bytes())?;
+        bytes.ok_or_else(|| InterbankError::NotFound(format!("there is no message {hash}")))
+    }
+
+    fn load(&self, id: PaymentId) -> Result<Option<PaymentRecord>, InterbankError> {
+        let bytes = self.store.get(StoreTable::Payments, &id.bytes())?;
+        let payment = bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose();
+        payment.map_err(|error| InterbankError::unavailable(id, error))
+    }
+
+    fn require(&self, id: PaymentId) -> Result<PaymentRecord, InterbankError> {
+        self.load(id)?.ok_or_else(|| InterbankError::NotFound(format!("there is no payment {id}")))
+    }
+
+    async fn lock(&self, id: PaymentId) -> PaymentLock<'_> {
+        let lock = locked(&self.locks).entry(id).or_default().clone();
+        PaymentLock { locks: &self.locks, id, guard: Some(lock.lock_owned().await) }
+    }
+
+    /// Locks a payment and completes its action, so that it can take an event.
+    fn open(&self, id: PaymentId) -> EngineWork<'_, PaymentEdit<'_>> {
+        Box::pin(async move {
+            let mut edit = self.lock(id).await.edit(self.require(id)?);
+            self.run(&mut edit).await?;
+            Ok(edit)
+        })
+    }
+
+    /// Applies an event, and returns whether it changed the state.
+    fn apply(&self, edit: &mut PaymentEdit<'_>, event: PaymentEvent) -> bool {
+        let before = edit.payment.state;
+        let Some(state) = step(before, event) else { return false };
+        let payment = &mut edit.payment;
+        (payment.state, payment.changed_ms) = (state, now_ms());
+        if state.has_moved() && !before.has_moved() {
+            edit.staged.writes.push(StoreTable::Unreconciled.put(&payment.id.bytes(), Vec::new()));
+        }
+        let Some(announcement) = state.announcement() else { return true };
+        payment.sent_ms = payment.changed_ms;
+        if announcement != Announcement::Payment {
+            self.answer(edit);
+        } else if let Err(error) = self.send_payment(edit) {
+            edit.payment.state = before;
+            edit.payment.reason = Some(PaymentReason::new(reason::INVALID_FORMAT, error.to_string()));
+            return self.apply(edit, PaymentEvent::Refused);
+        }
+        true
+    }
+
+    /// Stores the payment, and then performs its actions.
+    fn commit<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineWork<'a> {
+        Box::pin(async move {
+            self.save(edit).await?;
+            self.run(edit).await
+        })
+    }
+
+    async fn save(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
+        let (payment, mut staged) = (&edit.payment, std::mem::take(&mut edit.staged));
+        staged.writes.push(encode(payment)?);
+        match (locked(&self.watchlist).contains(payment.id), WorkList::any_contains(payment)) {
+            (false, true) => staged.writes.push(StoreTable::Watched.put(&payment.id.bytes(), Vec::new())),
+            (true, false) => staged.writes.push(StoreTable::Watched.delete(&payment.id.bytes())),
+            (true, true) | (false, false) => {}
+        }
+        self.flush(staged).await?;
+        self.watch(payment);
+        Ok(())
+    }
+
+    fn watch(&self, payment: &PaymentRecord) {
+        let due_ms = self.next_timer(payment);
+        let mut watchlist = locked(&self.watchlist);
+        watchlist.update(payment, due_ms);
+        if let Some(original) = payment.follow_up.original.filter(|_| payment.state.is_final()) {
+            watchlist.schedule(original, Some(0));
+        }
+    }
+
+    /// Makes the changes durable, and then releases their messages.
+    async fn flush(&self, staged: StagedChanges) -> Result<(), InterbankError> {
+        self.store.commit(staged.writes).durable().await?;
+        for message in staged.messages {
+            self.queue(message);
+        }
+        Ok(())
+    }
+
+    fn queue(&self, message: OutboundMessage) {
+        self.counters.outbox.fetch_add(1, Ordering::Relaxed);
+        // Without a transport, the program is stopping, and the message stays in the store.
+        let _stopping = self.outbox.send(message);
+    }
+
+    /// Records that the clearing house has a message.
+    pub(crate) fn delivered(&self, message: &OutboundMessage) {
+        // If this commit is lost, the message is delivered again.
+        self.store.commit(vec![StoreTable::Outbox.delete(message.hash.as_bytes())]);
+        self.counters.outbox.fetch_sub(1, Ordering::Relaxed);
+        self.counters.sent.fetch_add(1, Ordering::Relaxed);
+        *locked(&self.transport_error) = None;
+    }
+
+    /// Records that a delivery failed and will be retried.
+    pub(crate) fn delivery_failed(&self, error: &str) {
+        if locked(&self.transport_error).replace(error.to_owned()).is_none() {
+            tracing::warn!(error, "cannot deliver to the clearing house; retrying");
+        }
+    }
+
+    /// Adds a message to the changes, and returns its hash.
+    fn stage(
+        &self,
+        staged: &mut StagedChanges,
+        id: String,
+        body: iso::Body,
+    ) -> Result<String, InterbankError> {
+        let PaymentRules { profile, bank, clearing_house, .. } = &*self.rules;
+        let (from, to) = (profile.agent(bank), profile.agent(clearing_house));
+        let message = iso::Message { id, created: crate::payment::timestamp(now_ms()), from, to, body };
+        let bytes = profile.write(&message).map_err(|error| InterbankError::Invalid(error.to_string()))?;
+        let hash = ids::hash(&bytes);
+        staged.writes.push(StoreTable::Messages.put(hash.as_bytes(), bytes.clone()));
+        staged.writes.push(StoreTable::Outbox.put(hash.as_bytes(), Vec::new()));
+        staged.messages.push(OutboundMessage { hash: hash.clone(), bytes: bytes.into() });
+        Ok(hash)
+    }
+
+    /// Performs the payment's actions until it waits or ends. After an error, a timer retries.
+    fn run<'a>(&'a self, edit: &'a mut PaymentEdit<'_>) -> EngineWork<'a> {
+        Box::pin(async move {
+            while let Some(action) = edit.payment.state.action() {
+                if let Err(error) = self.perform(edit, action).await {
+                    locked(&self.watchlist).fail(edit.payment.id, error.to_string(), now_ms());
+                    return Err(error);
+                }
+            }
+            Ok(())
+        })
+    }
+
+    async fn perform(&self, edit: &mut PaymentEdit<'_>, action: PaymentAction) -> Result<(), InterbankError> {
+        let _posting = self.postings.read().await;
+        if let PaymentAction::Post(posting) = action {
+            let (event, reason) = Box::pin(self.ledger.post(&edit.payment, posting)).await?;
+            let payment = &mut edit.payment;
+            if step(payment.state, event).is_none() {
+                let cause = reason.map(|reason| reason.text).unwrap_or_default();
+                return Err(InterbankError::unavailable(compose::describe(posting), cause));
+            }
+            if posting == PaymentPosting::Reserve {
+                self.position.finish(payment.id, event != PaymentEvent::Refused);
+            }
+            compose::note_posting(payment, posting, (event, reason));
+            self.apply(edit, event);
+        }
+        // Screening changes nothing outside, so it shares a commit with the step before it.
+        if edit.payment.state.action() == Some(PaymentAction::Screen) {
+            let (event, reason) = self.clearance(&edit.payment)?;
+            if let Some(reason) = &reason {
+                let verb = if event == PaymentEvent::Hold { "Held" } else { "Blocked" };
+                edit.payment.note(format!("{verb}: {}", reason.text));
+            }
+            edit.payment.reason = reason;
+            self.apply(edit, event);
+        }
+        self.save(edit).await
+    }
+
+    /// Decides whether an outgoing payment may leave.
+    fn clearance(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+        let is_large = self.rules.approve_above.is_some_and(|limit| payment.terms.amount > limit);
+        if is_large && payment.order_id.is_some() && payment.follow_up.approved_by.is_none() {
+            let reason = PaymentReason::new(reason::AMOUNT_NOT_ALLOWED, "a second user must approve it");
+            return Ok((PaymentEvent::Hold, Some(reason)));
+        }
+        self.screen(payment)
+    }
+
+    /// Checks the parties against the sanctions lists: `Done` is clear, `Hold` a review, `Refused` a block.
+    fn screen(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+        let Some(screening) = &self.screening else { return Ok((PaymentEvent::Done, None)) };
+        let terms = &payment.terms;
+        let other = if payment.kind.is_outgoing() { &terms.creditor } else { &terms.debtor };
+        let account = AccountId::new(payment.account);
+        let is_customer = !account.is_zero() && account != self.rules.accounts.suspense;
+        let parties = PaymentParties {
+            payment: &payment.id.to_string(),
+            names: &[&terms.debtor.name, &terms.creditor.name],
+            account: is_customer.then_some(account),
+            counterparty: &other.account,
+            screen_names: !is_customer || self.rules.profile.screening == scheme::Screening::Payments,
+        };
+        let verdict =
+            screening.check(&parties).map_err(|error| InterbankError::unavailable("screening", error))?;
+        let (event, text) = match verdict {
+            Verdict::Clear => return Ok((PaymentEvent::Done, None)),
+            Verdict::Review { case } => {
+                (PaymentEvent::Hold, format!("screening case {case} is under review"))
+            }
+            Verdict::NoList => (PaymentEvent::Hold, "there is no valid sanctions list".to_owned()),
+            Verdict::Block { case } => (PaymentEvent::Refused, format!("screening case {case} is a match")),
+        };
+        Ok((event, Some(PaymentReason::new(reason::REGULATORY, text))))
+    }
+}

@@ -1,0 +1,200 @@
+//! Builds the messages about a payment, and the lines of its history.
+
+use super::{PaymentEdit, PaymentEngine, StagedChanges};
+use crate::error::InterbankError;
+use crate::ids::fresh_message_id;
+use crate::iso::{self, Body, StatusCode, reason};
+use crate::ledger::PostingResult;
+use crate::machine::{PaymentEvent, PaymentPosting};
+use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp};
+use uuid::Uuid;
+
+pub(super) const fn describe(posting: PaymentPosting) -> &'static str {
+    match posting {
+        PaymentPosting::Reserve => "Reserve the amount",
+        PaymentPosting::Post => "Post the reservation",
+        PaymentPosting::Void => "Release the reservation",
+        PaymentPosting::Cover => "Reserve the amount on the account for payments in doubt",
+        PaymentPosting::PostCover | PaymentPosting::Book => "Debit the account for payments in doubt",
+        PaymentPosting::VoidCover => "Release the reservation on the account for payments in doubt",
+        PaymentPosting::Collect(_) => "Debit the payer after late settlement",
+        PaymentPosting::Suspend => "Credit the suspense account",
+        PaymentPosting::Assign(_) => "Credit the customer from the suspense account",
+        PaymentPosting::Repay => "Repay the loan",
+    }
+}
+
+/// Records the result of a posting.
+pub(super) fn note_posting(payment: &mut PaymentRecord, posting: PaymentPosting, result: PostingResult) {
+    let action = describe(posting);
+    match result {
+        (PaymentEvent::Refused, Some(reason)) => {
+            payment.note(format!("{action}: failed, {}", reason.text));
+            payment.reason = Some(reason);
+        }
+        (event, _) => {
+            let result = match event {
+                PaymentEvent::AlreadyPosted => "the ledger has already posted it",
+                PaymentEvent::AlreadyVoided => "the ledger has already voided it",
+                PaymentEvent::Done
+                | PaymentEvent::Refused
+                | PaymentEvent::Hold
+                | PaymentEvent::Settled
+                | PaymentEvent::Rejected
+                | PaymentEvent::Timeout
+                | PaymentEvent::RestoreDue
+                | PaymentEvent::Retry
+                | PaymentEvent::Assign(_) => "done",
+            };
+            let transfer = Uuid::from_u128(payment.id.transfer(posting).get()).to_string();
+            payment.note(format!("{action}: {result}")).transfer = Some(transfer);
+            if matches!(posting, PaymentPosting::Collect(_) | PaymentPosting::Assign(_)) {
+                payment.reason = None;
+            }
+        }
+    }
+}
+
+/// Builds a pacs.002 for one transaction. With a reason it is a rejection.
+pub(super) fn status(original: iso::Original, code: StatusCode, reason: Option<&str>) -> Body {
+    let reason = reason.map(iso::Reason::new);
+    Body::Statuses(vec![iso::Status { original, code, reason, settlement_date: None }])
+}
+
+/// Builds the camt.029 that rejects a recall.
+pub(super) fn recall_rejection(recall_id: &str, original: iso::Original, code: &str) -> Body {
+    Body::Resolutions(vec![iso::Resolution {
+        id: fresh_message_id(),
+        recall_id: Some(recall_id.to_owned()),
+        original,
+        outcome: iso::RecallOutcome::Rejected,
+        reason: Some(iso::Reason::new(code)),
+    }])
+}
+
+impl PaymentEngine {
+    fn party(&self, party: &PaymentParty) -> iso::Party {
+        iso::Party {
+            name: Some(party.name.clone()),
+            account: Some(iso::Account::parse(&party.account)),
+            agent: self.rules.profile.agent(&party.bank),
+            country: party.country.clone(),
+            address: party.address.clone(),
+        }
+    }
+
+    /// Returns an outgoing payment as the transaction of a pacs.008.
+    pub(super) fn credit_transfer(&self, payment: &PaymentRecord) -> iso::Transfer {
+        let (terms, references) = (&payment.terms, &payment.references);
+        iso::Transfer {
+            instruction_id: None,
+            end_to_end_id: terms.end_to_end_id.clone(),
+            transaction_id: references.transaction_id.clone(),
+            uetr: references.uetr.clone(),
+            amount: payment.money(),
+            settlement_date: payment.settlement_date(),
+            accepted: Some(timestamp(payment.sent_ms)),
+            debtor: self.party(&terms.debtor),
+            creditor: self.party(&terms.creditor),
+            purpose: payment.loan.map(|_| "LOAN".to_owned()),
+            remittance: terms.remittance.clone(),
+            creditor_reference: terms.reference.clone(),
+        }
+    }
+
+    /// Returns the references by which a later message names the payment.
+    pub(super) fn original(&self, payment: &PaymentRecord) -> iso::Original {
+        let (profile, references) = (&self.rules.profile, &payment.references);
+        let bank = &payment.terms.debtor.bank;
+        iso::Original {
+            message_id: references.message_id.clone(),
+            message_name: profile.message_name(payment.kind.message()).to_owned(),
+            instruction_id: references.instruction_id.clone(),
+            end_to_end_id: Some(payment.terms.end_to_end_id.clone()).filter(|id| !id.is_empty()),
+            transaction_id: Some(references.transaction_id.clone()),
+            uetr: references.uetr.clone(),
+            amount: Some(payment.money()),
+            settlement_date: payment.settlement_date(),
+            debtor_agent: if profile.is_agent(bank) { profile.agent(bank) } else { iso::Agent::Unknown },
+        }
+    }
+
+    /// Stages the pacs.008 or pacs.004 of an outgoing payment.
+    pub(super) fn send_payment(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
+        let payment = &mut edit.payment;
+        let date = self.rules.profile.settlement_date(timestamp(payment.sent_ms));
+        payment.references.settlement_date = Some(date.to_string());
+        let body = match payment.follow_up.original {
+            None => Body::Transfers(vec![self.credit_transfer(payment)]),
+            Some(original) => Body::Returns(vec![iso::Return {
+                id: payment.references.transaction_id.clone(),
+                original: self.original(&self.require(original)?),
+                amount: payment.money(),
+                settlement_date: Some(date),
+                reason: iso::Reason::new(payment.follow_up.return_reason.clone().unwrap_or_default()),
+            }]),
+        };
+        let name = body.kind().name();
+        let hash = self.stage(&mut edit.staged, payment.references.message_id.clone(), body)?;
+        payment.note_message(format!("Sent to the clearing house ({name})"), &hash);
+        Ok(())
+    }
+
+    /// Stages a message that moves no money, and adds it to the history.
+    pub(super) fn send(&self, edit: &mut PaymentEdit<'_>, text: &str, body: Body) {
+        let name = body.kind().name();
+        match self.stage(&mut edit.staged, fresh_message_id(), body) {
+            Ok(hash) => edit.payment.note_message(format!("{text} ({name})"), &hash),
+            Err(error) => {
+                tracing::error!(payment = %edit.payment.id, %error, "cannot write a {name}");
+                edit.payment.note(format!("Cannot write a {name}: {error}"));
+            }
+        }
+    }
+
+    /// Sends a message that belongs to no stored payment.
+    pub(super) async fn send_alone(&self, body: Body) -> Result<(), InterbankError> {
+        let mut staged = StagedChanges::default();
+        if let Err(error) = self.stage(&mut staged, fresh_message_id(), body) {
+            tracing::error!(%error, "cannot write a response");
+        }
+        self.flush(staged).await
+    }
+
+    /// Stages this bank's answer to an incoming payment or return.
+    pub(super) fn answer(&self, edit: &mut PaymentEdit<'_>) {
+        let (payment, profile) = (&edit.payment, &self.rules.profile);
+        let original = self.original(payment);
+        if payment.state.is_rejected() {
+            let code =
+                payment.reason.as_ref().map_or(reason::NOT_SPECIFIED, |reason| &reason.code).to_owned();
+            self.send(
+                edit,
+                &format!("Rejected with {code}"),
+                status(original, StatusCode::Rejected, Some(&code)),
+            );
+        } else {
+            let without_posting = StatusCode::AcceptedWithoutPosting;
+            let is_unposted = payment.kind == PaymentKind::Incoming
+                && payment.follow_up.awaits_screening
+                && profile.outcome(&without_posting) == crate::scheme::Outcome::Settled;
+            let code = if is_unposted { without_posting } else { profile.acceptance() };
+            self.send(edit, "Accepted", status(original, code, None));
+        }
+    }
+
+    pub(super) fn request_status(&self, edit: &mut PaymentEdit<'_>) {
+        edit.payment.asked_ms = now_ms();
+        let request = iso::StatusRequest { id: fresh_message_id(), original: self.original(&edit.payment) };
+        self.send(edit, "Status requested", Body::StatusRequests(vec![request]));
+    }
+
+    /// Stages the camt.056 of an outgoing payment's open recall.
+    pub(super) fn send_recall(&self, edit: &mut PaymentEdit<'_>) {
+        edit.payment.asked_ms = now_ms();
+        let Some(recall) = edit.payment.open_recall() else { return };
+        let (id, reason) = (recall.id.clone(), iso::Reason::new(recall.reason.clone()));
+        let recall = iso::Recall { id, original: self.original(&edit.payment), reason };
+        self.send(edit, "Recall sent", Body::Recalls(vec![recall]));
+    }
+}

@@ -1,0 +1,284 @@
+//! Receives messages: stores them, finds the payments that they refer to, and applies statuses.
+//!
+//! A message stays in the inbox until all its transactions are applied. Applying one twice changes nothing, so
+//! a failure or a restart simply processes the message again.
+
+use super::{EngineWork, PaymentEngine, compose, run_all};
+use crate::config::bank_key;
+use crate::error::InterbankError;
+use crate::ids::{self, PaymentId};
+use crate::iso::{self, Body, Kind, StatusCode, reason};
+use crate::machine::PaymentEvent;
+use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, now_ms, timestamp};
+use crate::scheme::Outcome;
+use crate::store::{PendingCommit, StoreTable, StoreWrite};
+use bytes::Bytes;
+use serde_json::json;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
+
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
+
+/// The message that a transaction came in.
+#[derive(Clone, Copy)]
+pub(super) struct MessageSource<'a> {
+    pub(super) id: &'a str,
+    pub(super) hash: &'a str,
+    pub(super) created_ms: i64,
+}
+
+fn transaction_prefix(transaction_id: &str) -> Vec<u8> {
+    [transaction_id.as_bytes(), b"\0"].concat()
+}
+
+/// Returns the write that lets later messages find an incoming payment by its transaction id.
+pub(super) fn index_transaction(payment: &PaymentRecord) -> StoreWrite {
+    let key = [&transaction_prefix(&payment.references.transaction_id)[..], &payment.id.bytes()].concat();
+    StoreTable::TransactionIds.put(&key, Vec::new())
+}
+
+/// Returns a key that sorts the newest first.
+pub(super) fn newest_first(at_ms: i64, id: &str) -> Vec<u8> {
+    [&i64::MAX.saturating_sub(at_ms).to_be_bytes(), id.as_bytes()].concat()
+}
+
+impl PaymentEngine {
+    /// Stores a message and starts to process it. The sender may forget it once the commit is durable.
+    pub(crate) async fn receive(self: &Arc<Self>, bytes: Bytes) -> PendingCommit {
+        let permit = self.message_permits.clone().acquire_owned().await.ok();
+        let hash = ids::hash(&bytes);
+        // Commits are ordered, so whatever the processing stores or sends follows the message.
+        let commit = self.store.commit(vec![
+            StoreTable::Messages.put(hash.as_bytes(), bytes.to_vec()),
+            StoreTable::Inbox.put(hash.as_bytes(), Vec::new()),
+        ]);
+        self.counters.received.fetch_add(1, Ordering::Relaxed);
+        self.spawn_processing(hash, bytes, permit);
+        commit
+    }
+
+    pub(super) fn spawn_processing(
+        self: &Arc<Self>,
+        hash: String,
+        bytes: Bytes,
+        mut permit: Option<OwnedSemaphorePermit>,
+    ) {
+        let engine = self.clone();
+        engine.counters.inbox.fetch_add(1, Ordering::Relaxed);
+        tokio::spawn(async move {
+            let mut delay = RETRY_DELAY_MIN;
+            while let Err(error) = engine.process(&hash, &bytes).await {
+                // A message that waits for one shard must not keep others out.
+                if permit.take().is_some() {
+                    tracing::warn!(hash, %error, "cannot process a message; retrying");
+                }
+                tokio::time::sleep(delay).await;
+                delay = RETRY_DELAY_MAX.min(delay * 2);
+            }
+            engine.store.commit(vec![StoreTable::Inbox.delete(hash.as_bytes())]);
+            engine.counters.inbox.fetch_sub(1, Ordering::Relaxed);
+        });
+    }
+
+    async fn process(&self, hash: &str, bytes: &[u8]) -> Result<(), InterbankError> {
+        let message = match self.rules.profile.read(bytes) {
+            Ok(message) => message,
+            Err(error) => return self.reject_unreadable(hash, &error).await,
+        };
+        let source = MessageSource { id: &message.id, hash, created_ms: message.created.as_millisecond() };
+        let work: Vec<EngineWork<'_>> = match &message.body {
+            Body::Transfers(items) => items.iter().map(|item| self.on_transfer(source, item)).collect(),
+            Body::Statuses(items) => items.iter().map(|item| self.on_status(source, item)).collect(),
+            Body::Returns(items) => items.iter().map(|item| self.on_return(source, item)).collect(),
+            Body::StatusRequests(items) => {
+                items.iter().map(|item| self.on_status_request(source, item)).collect()
+            }
+            Body::Recalls(items) => items.iter().map(|item| self.on_recall(source, item)).collect(),
+            Body::Resolutions(items) => items.iter().map(|item| self.on_resolution(source, item)).collect(),
+            Body::Statements(items) => items.iter().map(|item| self.on_statement(source, item)).collect(),
+            Body::Notifications(items) => {
+                items.iter().map(|item| self.on_notification(source, item)).collect()
+            }
+            Body::Rejection(rejection) => {
+                vec![self.on_message_rejected(source, &rejection.reference, Some(&rejection.reason))]
+            }
+        };
+        run_all(work).await.into_iter().collect()
+    }
+
+    /// Adds a message to the list of those that were rejected or matched nothing.
+    pub(super) fn list_rejected(&self, hash: &str, code: &str, text: &str) {
+        let now = now_ms();
+        let entry = json!({"at": timestamp(now).to_string(), "message": hash, "code": code, "text": text});
+        let write =
+            StoreTable::RejectedMessages.put(&newest_first(now, hash), entry.to_string().into_bytes());
+        self.store.commit(vec![write]);
+        self.counters.rejected_messages.fetch_add(1, Ordering::Relaxed);
+    }
+
+    async fn reject_unreadable(&self, hash: &str, error: &iso::ReadError) -> Result<(), InterbankError> {
+        self.list_rejected(hash, error.code(), &error.to_string());
+        // Two parties that reject each other's rejections would never stop.
+        if matches!(error.message_name.as_deref().and_then(Kind::of), Some(Kind::Status | Kind::Rejection)) {
+            return Ok(());
+        }
+        self.send_alone(self.rules.profile.reject(error, hash)).await
+    }
+
+    /// Returns all payments with a transaction id. Different banks may use the same one.
+    pub(super) fn with_transaction_id(&self, id: &str) -> Result<Vec<PaymentRecord>, InterbankError> {
+        let own = PaymentId::parse(id).map(|id| self.load(id)).transpose()?.flatten();
+        let mut found: Vec<_> = own.filter(|payment| payment.kind.is_outgoing()).into_iter().collect();
+        for key in self.store.keys(StoreTable::TransactionIds, &transaction_prefix(id), b"", usize::MAX)? {
+            found.extend(PaymentId::from_key(&key).map(|id| self.require(id)).transpose()?);
+        }
+        Ok(found)
+    }
+
+    /// Returns the payment of one of the kinds that a message refers to, unless that is ambiguous.
+    pub(super) fn find(
+        &self,
+        original: &iso::Original,
+        kinds: &[PaymentKind],
+    ) -> Result<Option<PaymentRecord>, InterbankError> {
+        // Each message of this bank has one transaction, and the same id.
+        let mut found =
+            self.with_transaction_id(original.transaction_id.as_ref().unwrap_or(&original.message_id))?;
+        let (bank, message) = (bank_key(original.debtor_agent.id()), Kind::of(&original.message_name));
+        found.retain(|payment| {
+            let own_message = payment.kind.message();
+            kinds.contains(&payment.kind)
+                && (original.transaction_id.is_some() || payment.kind.is_outgoing())
+                && (message == Some(own_message) || !matches!(message, Some(Kind::Transfer | Kind::Return)))
+                && (own_message == Kind::Return
+                    || bank.is_empty()
+                    || bank == bank_key(&payment.terms.debtor.bank))
+        });
+        if found.len() > 1 {
+            found.retain(|payment| payment.references.message_id == original.message_id);
+        }
+        Ok(found.pop().filter(|_| found.is_empty()))
+    }
+
+    fn on_status<'a>(&'a self, source: MessageSource<'a>, status: &'a iso::Status) -> EngineWork<'a> {
+        use PaymentKind::{Incoming, IncomingReturn, Outgoing, OutgoingReturn};
+        let (original, outcome) = (&status.original, self.rules.profile.outcome(&status.code));
+        let ids =
+            [&original.transaction_id, &original.uetr, &original.end_to_end_id, &original.instruction_id];
+        let is_about_payment =
+            matches!(Kind::of(&original.message_name), None | Some(Kind::Transfer | Kind::Return));
+        if outcome == Outcome::Rejected && (ids.iter().all(|id| id.is_none()) || !is_about_payment) {
+            return self.on_message_rejected(source, &original.message_id, status.reason.as_ref());
+        }
+        Box::pin(async move {
+            let Some(payment) = self.find(original, &[Outgoing, Incoming, OutgoingReturn, IncomingReturn])?
+            else {
+                self.list_rejected(source.hash, "unknown_payment", "the status refers to no known payment");
+                return Ok(());
+            };
+            if original.amount.as_ref().is_some_and(|amount| *amount != payment.money()) {
+                self.list_rejected(
+                    source.hash,
+                    "amount_differs",
+                    &format!("payment {} has another amount", payment.id),
+                );
+                return Ok(());
+            }
+            let mut edit = self.open(payment.id).await?;
+            let (payment, reason) = (&mut edit.payment, status.reason.as_ref().map(PaymentReason::from));
+            let is_duplicate = reason.as_ref().is_some_and(|reason| reason.code == reason::DUPLICATE);
+            // The rejection of a second copy says nothing about the first.
+            let is_about_copy = payment.follow_up.duplicates.contains(&original.message_id)
+                || (is_duplicate && payment.kind.is_outgoing());
+            let (event, is_known, meaning) = match outcome {
+                Outcome::Settled if is_about_payment => {
+                    (Some(PaymentEvent::Settled), payment.state.has_moved(), "settled")
+                }
+                Outcome::Rejected if !is_about_copy => {
+                    (Some(PaymentEvent::Rejected), payment.state.is_rejected(), "rejected")
+                }
+                Outcome::Settled | Outcome::Rejected | Outcome::Pending => {
+                    (None, payment.state.is_final(), "not final")
+                }
+            };
+            if is_known {
+                return Ok(());
+            }
+            let code = reason.as_ref().map(|reason| format!(" {}", reason.code)).unwrap_or_default();
+            let text =
+                format!("The clearing house reports {}{code}: {meaning} (pacs.002)", status.code.as_str());
+            payment.note_message(text, source.hash);
+            if let Some(event) = event {
+                if self.conclude(&mut edit, event) {
+                    edit.payment.reason =
+                        reason.filter(|_| event == PaymentEvent::Rejected).or(edit.payment.reason);
+                    let references = &mut edit.payment.references;
+                    let date = status.settlement_date.map(|date| date.to_string());
+                    references.settlement_date = date.or(references.settlement_date.take());
+                } else {
+                    let text = format!("it contradicts what is known of payment {}", edit.payment.id);
+                    self.list_rejected(source.hash, "contradiction", &text);
+                }
+            }
+            self.commit(&mut edit).await
+        })
+    }
+
+    /// Applies the clearing house's result, and returns whether it changed the state.
+    pub(super) fn conclude(&self, edit: &mut super::PaymentEdit<'_>, event: PaymentEvent) -> bool {
+        edit.payment.terms.currency == self.rules.profile.currency && self.apply(edit, event)
+    }
+
+    /// Notes that the clearing house could not read a message. Another copy may have settled, so the payment
+    /// waits for the response to a status request.
+    fn on_message_rejected<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        message_id: &'a str,
+        reason: Option<&'a iso::Reason>,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let code = reason.map_or("no reason", |reason| &reason.code);
+            let text = format!("The clearing house rejected message {message_id} with {code}");
+            self.list_rejected(source.hash, "rejected_by_clearing_house", &text);
+            let found = self.with_transaction_id(message_id)?;
+            let Some(payment) = found.iter().find(|payment| payment.kind.is_outgoing()) else {
+                return Ok(());
+            };
+            let mut edit = self.open(payment.id).await?;
+            edit.payment.note_message(text, source.hash);
+            if self.apply(&mut edit, PaymentEvent::Timeout) {
+                self.request_status(&mut edit);
+            }
+            self.commit(&mut edit).await
+        })
+    }
+
+    fn on_status_request<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        request: &'a iso::StatusRequest,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let original = &request.original;
+            let Some(payment) = self.find(original, &[PaymentKind::Incoming, PaymentKind::IncomingReturn])?
+            else {
+                self.list_rejected(
+                    source.hash,
+                    "unknown_payment",
+                    "the status request refers to no known payment",
+                );
+                let body =
+                    compose::status(original.clone(), StatusCode::Rejected, Some(reason::NOT_RECEIVED));
+                return self.send_alone(body).await;
+            };
+            let mut edit = self.open(payment.id).await?;
+            edit.payment.note_message("The clearing house requests the status (pacs.028)", source.hash);
+            self.answer(&mut edit);
+            self.commit(&mut edit).await
+        })
+    }
+}

@@ -1,0 +1,180 @@
+//! Incoming credit transfers: the decision to accept one, and where its money goes.
+
+use super::inbound::{MessageSource, index_transaction};
+use super::{EngineWork, PaymentEngine, compose};
+use crate::config::bank_key;
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::iso::{self, StatusCode, reason};
+use crate::machine::{CreditTarget, PaymentEvent, PaymentState};
+use crate::payment::{MessageReferences, PaymentKind, PaymentReason, PaymentRecord, PaymentTerms, now_ms};
+use crate::scheme;
+use fen_payments::values;
+
+/// The number of duplicate messages that a payment remembers.
+const DUPLICATES_MAX: usize = 32;
+
+/// Returns the loan that a payment quotes: `LOAN` and the loan's id in the reference or the remittance
+/// information, or the id alone as the reference.
+fn quoted_loan(terms: &PaymentTerms) -> Option<u128> {
+    let after_keyword = |text: &String| {
+        let text = text.to_ascii_uppercase();
+        text.match_indices("LOAN").find_map(|(index, keyword)| {
+            let rest = text[index + keyword.len()..].trim_start_matches([' ', '-', ':', '#', '/']);
+            let word = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').next()?;
+            values::id(word)
+        })
+    };
+    let mut texts = terms.reference.iter().chain(&terms.remittance);
+    texts.find_map(after_keyword).or_else(|| values::id(terms.reference.as_deref()?))
+}
+
+impl PaymentEngine {
+    pub(super) fn on_transfer<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        transfer: &'a iso::Transfer,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let mut payment = self.incoming(source, transfer);
+            let lock = self.lock(payment.id).await;
+            if let Some(earlier) = self.load(payment.id)? {
+                let mut edit = lock.edit(earlier);
+                self.run(&mut edit).await?;
+                if edit.payment.references.message_id == source.id && edit.payment.terms == payment.terms {
+                    edit.payment.note_message("Received again (pacs.008)", source.hash);
+                    self.answer(&mut edit);
+                } else {
+                    let duplicates = &mut edit.payment.follow_up.duplicates;
+                    if edit.payment.references.message_id != source.id && duplicates.len() < DUPLICATES_MAX {
+                        duplicates.push(source.id.to_owned());
+                    }
+                    self.list_rejected(
+                        source.hash,
+                        "duplicate",
+                        &format!("it repeats payment {}", payment.id),
+                    );
+                    edit.payment.note_message("Another message has the same transaction id", source.hash);
+                    let body = compose::status(
+                        self.original(&payment),
+                        StatusCode::Rejected,
+                        Some(reason::DUPLICATE),
+                    );
+                    self.send(&mut edit, "That message was rejected with AM05", body);
+                }
+                return self.commit(&mut edit).await;
+            }
+            let rejection = match self.check_incoming(transfer) {
+                Ok(()) => self.route(&mut payment).await?,
+                Err(reason) => Some(reason),
+            };
+            let mut edit = lock.edit(payment);
+            edit.staged.writes.push(index_transaction(&edit.payment));
+            if let Some(reason) = rejection {
+                edit.payment.note(format!("Not acceptable: {}", reason.text));
+                edit.payment.reason = Some(reason);
+                self.apply(&mut edit, PaymentEvent::Refused);
+            }
+            self.commit(&mut edit).await
+        })
+    }
+
+    fn incoming(&self, source: MessageSource<'_>, transfer: &iso::Transfer) -> PaymentRecord {
+        let (clearing_house, bank) =
+            (bank_key(&self.rules.clearing_house), bank_key(transfer.debtor.agent.id()));
+        let id = PaymentId::of_incoming(clearing_house, bank, &transfer.transaction_id);
+        let terms = PaymentTerms {
+            amount: transfer.amount.minor,
+            currency: transfer.amount.currency.clone(),
+            debtor: (&transfer.debtor).into(),
+            creditor: (&transfer.creditor).into(),
+            end_to_end_id: transfer.end_to_end_id.clone(),
+            remittance: transfer.remittance.clone(),
+            reference: transfer.creditor_reference.clone(),
+        };
+        let state = PaymentState::incoming(CreditTarget::Account, false);
+        let mut payment = PaymentRecord::new(id, PaymentKind::Incoming, state, terms);
+        payment.references = MessageReferences {
+            message_id: source.id.to_owned(),
+            transaction_id: transfer.transaction_id.clone(),
+            instruction_id: transfer.instruction_id.clone(),
+            uetr: transfer.uetr.clone(),
+            settlement_date: transfer.settlement_date.map(|date| date.to_string()),
+        };
+        payment.note_message("Received from the clearing house (pacs.008)", source.hash);
+        payment
+    }
+
+    fn check_incoming(&self, transfer: &iso::Transfer) -> Result<(), PaymentReason> {
+        let rules = &self.rules;
+        rules.profile.check(transfer).map_err(|reason| PaymentReason::from(&reason))?;
+        if !rules.is_own_bank(transfer.creditor.agent.id()) || rules.is_own_bank(transfer.debtor.agent.id()) {
+            return Err(PaymentReason::new(
+                reason::INCORRECT_BANK,
+                "it is not from another bank to this one",
+            ));
+        }
+        let age_ms = transfer.accepted.and_then(|at| u128::try_from(now_ms() - at.as_millisecond()).ok());
+        if age_ms.zip(rules.profile.clock.answer_within()).is_some_and(|(age, limit)| age > limit.as_millis())
+        {
+            return Err(PaymentReason::new(reason::TIMEOUT, "it arrived after the scheme's time limit"));
+        }
+        Ok(())
+    }
+
+    /// Chooses the account, the loan and the target of a payment, or returns the reason for rejecting it.
+    async fn route(&self, payment: &mut PaymentRecord) -> Result<Option<PaymentReason>, InterbankError> {
+        let suspense = self.rules.accounts.suspense;
+        let Some(mut account) = self.rules.account(&payment.terms.creditor.account) else {
+            return Ok(Some(PaymentReason::new(reason::INCORRECT_ACCOUNT, "there is no such account")));
+        };
+        if let Some(loan) = quoted_loan(&payment.terms) {
+            // A text must not divert a payment from one customer to another.
+            let facts = Box::pin(self.ledger.loan(loan)).await?;
+            if let Some(facts) =
+                facts.filter(|facts| facts.is_repayable && [facts.account, suspense].contains(&account))
+            {
+                (account, payment.loan, payment.state.target) =
+                    (facts.account, Some(loan), CreditTarget::Loan);
+            }
+        }
+        payment.account = account.get();
+        let (verdict, reason) = self.screen(payment)?;
+        // A scheme that screens only customers expects the payee to have the money at once.
+        let may_hold =
+            self.rules.profile.is_batch() || self.rules.profile.screening == scheme::Screening::Payments;
+        if verdict == PaymentEvent::Refused || (verdict == PaymentEvent::Hold && !may_hold) {
+            return Ok(reason);
+        }
+        payment.follow_up.awaits_screening = verdict == PaymentEvent::Hold && account != suspense;
+        let unmatched = || PaymentReason::new(reason::NOT_SPECIFIED, "it quotes no loan that can be repaid");
+        if let Some(reason) = reason.or_else(|| (account == suspense).then(unmatched)) {
+            payment.note(format!("Goes to the suspense account: {}", reason.text));
+            (payment.state.target, payment.reason) = (CreditTarget::Suspense, Some(reason));
+        }
+        Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn loan_is_found_in_the_reference_or_the_text() {
+        let uuid = "00000000-0000-0000-0000-0000000000ff";
+        for (reference, remittance, loan) in [
+            (Some("RF18LOAN77"), Some("loan 5"), Some(77)),
+            (None, Some("Rate für Loan #5, Mai"), Some(5)),
+            (None, Some(&*format!("loan repayment LOAN-{uuid}")), Some(255)),
+            (Some("12"), None, Some(12)),
+            (None, Some("12"), None),
+            (None, Some("loan 5x"), None),
+            (None, Some("loan"), None),
+        ] {
+            let (reference, remittance) = (reference.map(str::to_owned), remittance.map(str::to_owned));
+            let terms = PaymentTerms { remittance, reference, ..PaymentTerms::default() };
+            assert_eq!(quoted_loan(&terms), loan, "{terms:?}");
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The decisions that staff make on a payment. Repeating one changes nothing.
+
+use super::orders::account_number;
+use super::{EngineWork, PaymentEdit, PaymentEngine};
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::iso::reason;
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase};
+use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, ProposedOutcome, RecallStatus};
+use fen_payments::values;
+use serde::Deserialize;
+
+const EVIDENCE_BYTES_MAX: usize = 1_000;
+
+/// The parameters of an operation.
+#[derive(Default, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct OperationRequest {
+    pub(crate) reason: Option<String>,
+    pub(crate) account: Option<String>,
+    pub(crate) loan: Option<String>,
+    pub(crate) outcome: Option<String>,
+    pub(crate) evidence: Option<String>,
+}
+
+impl OperationRequest {
+    fn reason<'a>(&'a self, default: Option<&'a str>) -> Result<&'a str, InterbankError> {
+        let is_code = |code: &&str| {
+            code.len() == 4 && code.bytes().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit())
+        };
+        let code = self.reason.as_deref().or(default).filter(is_code);
+        code.ok_or_else(|| {
+            InterbankError::invalid("reason", "expected an ISO 20022 reason code, such as DUPL")
+        })
+    }
+}
+
+fn ensure(condition: bool, conflict: &str) -> Result<(), InterbankError> {
+    if condition { Ok(()) } else { Err(InterbankError::Conflict(conflict.to_owned())) }
+}
+
+impl PaymentEngine {
+    /// Performs the operation with the given name, and returns the payment afterwards.
+    pub(crate) fn operate<'a>(
+        &'a self,
+        id: PaymentId,
+        operation: &'a str,
+        request: &'a OperationRequest,
+        user: &'a str,
+    ) -> EngineWork<'a, PaymentRecord> {
+        Box::pin(async move {
+            let mut edit = self.open(id).await?;
+            self.follow_return(&mut edit)?;
+            let payment = &edit.payment;
+            let recall = payment.follow_up.recall.as_ref().filter(|_| payment.kind == PaymentKind::Incoming);
+            let recall = recall.map(|recall| recall.status);
+            match operation {
+                "return" => self.start_return(&mut edit, request.reason(Some("MS02"))?, user).await?,
+                "recall" => self.start_recall(&mut edit, request.reason(None)?, user)?,
+                "accept-recall" => {
+                    ensure(
+                        matches!(recall, Some(RecallStatus::Open | RecallStatus::Accepted)),
+                        "there is no open recall",
+                    )?;
+                    self.start_return(&mut edit, reason::FOLLOWING_RECALL, user).await?;
+                }
+                "reject-recall" => {
+                    ensure(
+                        matches!(recall, Some(RecallStatus::Open | RecallStatus::Rejected)),
+                        "there is no open recall",
+                    )?;
+                    ensure(payment.pending_return().is_none(), "a return is in progress")?;
+                    let code = request.reason(Some(reason::CUSTOMER_DECISION))?;
+                    if recall == Some(RecallStatus::Open) {
+                        edit.payment.note(format!("{user} rejects the recall"));
+                        self.reject_recall(&mut edit, code);
+                    }
+                }
+                "assign" => self.assign(&mut edit, request, user).await?,
+                "approve" => self.approve(&mut edit, user)?,
+                "cancel" => self.cancel(&mut edit, user)?,
+                "resolve" => self.resolve(&mut edit, request, user)?,
+                _ => return Err(InterbankError::NotFound(format!("there is no operation '{operation}'"))),
+            }
+            self.commit(&mut edit).await?;
+            Ok(edit.payment)
+        })
+    }
+
+    fn approve(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
+        let payment = &mut edit.payment;
+        if payment.follow_up.approved_by.is_some() {
+            return Ok(());
+        }
+        ensure(payment.state.phase == PaymentPhase::Held, "the payment is not held")?;
+        if payment.ordered_by.as_deref() == Some(user) {
+            return Err(InterbankError::Forbidden("another user must approve this order".to_owned()));
+        }
+        payment.follow_up.approved_by = Some(user.to_owned());
+        payment.note(format!("Approved by {user}"));
+        self.apply(edit, PaymentEvent::Retry);
+        Ok(())
+    }
+
+    fn cancel(&self, edit: &mut PaymentEdit<'_>, user: &str) -> Result<(), InterbankError> {
+        let payment = &mut edit.payment;
+        if payment.state.phase != PaymentPhase::Rejected {
+            ensure(payment.state.phase == PaymentPhase::Held, "only a held payment can be cancelled")?;
+            payment.reason =
+                Some(PaymentReason::new(reason::CUSTOMER_DECISION, format!("cancelled by {user}")));
+            payment.note(format!("Cancelled by {user}"));
+            self.apply(edit, PaymentEvent::Refused);
+        }
+        Ok(())
+    }
+
+    /// Ends doubt on the clearing house's word, given outside the scheme, once two users agree.
+    fn resolve(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        request: &OperationRequest,
+        user: &str,
+    ) -> Result<(), InterbankError> {
+        let outcome = request.outcome.as_deref().unwrap_or_default();
+        let (is_settled, event) = match outcome {
+            "settled" => (true, PaymentEvent::Settled),
+            "rejected" => (false, PaymentEvent::Rejected),
+            _ => return Err(InterbankError::invalid("outcome", "expected settled or rejected")),
+        };
+        let evidence =
+            request.evidence.as_deref().filter(|text| (1..=EVIDENCE_BYTES_MAX).contains(&text.trim().len()));
+        let evidence =
+            evidence.ok_or_else(|| InterbankError::invalid("evidence", "expected 1 to 1,000 bytes"))?;
+        let payment = &mut edit.payment;
+        if if is_settled { payment.state.has_moved() } else { payment.state.is_rejected() } {
+            return Ok(());
+        }
+        ensure(payment.state.is_in_doubt(), "the payment is not in doubt")?;
+        let proposal = payment.follow_up.proposal.take();
+        if proposal.is_some_and(|proposal| proposal.is_settled == is_settled && proposal.by != user) {
+            payment.note(format!("{user} confirms the outcome '{outcome}': {}", evidence.trim()));
+            self.conclude(edit, event);
+        } else {
+            payment.note(format!(
+                "{user} proposes the outcome '{outcome}', for a second user to confirm: {}",
+                evidence.trim()
+            ));
+            payment.follow_up.proposal = Some(ProposedOutcome { is_settled, by: user.to_owned() });
+        }
+        Ok(())
+    }
+
+    /// Moves money from the suspense account to an account or a loan.
+    async fn assign(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        request: &OperationRequest,
+        user: &str,
+    ) -> Result<(), InterbankError> {
+        let (account, loan) = match (&request.account, &request.loan) {
+            (Some(number), None) => (self.rules.account(&account_number(number)), None),
+            (None, Some(loan)) => {
+                let loan = values::id(loan).unwrap_or_default();
+                let facts = Box::pin(self.ledger.loan(loan)).await?;
+                (facts.map(|facts| facts.account), Some(loan))
+            }
+            _ => return Err(InterbankError::Invalid("give either an account or a loan".to_owned())),
+        };
+        let account = account.filter(|account| *account != self.rules.accounts.suspense);
+        let account = account
+            .ok_or_else(|| InterbankError::Invalid("there is no such account or loan".to_owned()))?
+            .get();
+        let payment = &mut edit.payment;
+        if payment.state.phase == PaymentPhase::Credited && (payment.account, payment.loan) == (account, loan)
+        {
+            return Ok(());
+        }
+        ensure(
+            payment.is_in_suspense() && payment.pending_return().is_none(),
+            "the money is not in suspense",
+        )?;
+        (payment.account, payment.loan) = (account, loan);
+        if let (_, Some(reason)) = self.screen(payment)? {
+            return Err(InterbankError::Conflict(reason.text));
+        }
+        let target = loan.map_or_else(|| format!("account {account}"), |loan| format!("loan {loan}"));
+        payment.note(format!("Assigned to {target} by {user}"));
+        self.release_from_suspense(edit);
+        self.commit(edit).await?;
+        let problem = edit.payment.reason.as_ref().map_or("", |reason| &reason.text);
+        ensure(!edit.payment.is_in_suspense(), problem)
+    }
+
+    pub(super) fn release_from_suspense(&self, edit: &mut PaymentEdit<'_>) {
+        edit.payment.follow_up.awaits_screening = false;
+        let target = if edit.payment.loan.is_some() { CreditTarget::Loan } else { CreditTarget::Account };
+        self.apply(edit, PaymentEvent::Assign(target));
+    }
+}

@@ -1,0 +1,139 @@
+//! Orders for outgoing payments.
+
+use super::{EngineWork, PaymentEdit, PaymentEngine};
+use crate::error::InterbankError;
+use crate::ids::{self, PaymentId};
+use crate::iso::reason;
+use crate::machine::{PaymentEvent, PaymentState};
+use crate::payment::{PaymentKind, PaymentParty, PaymentReason, PaymentRecord, PaymentTerms};
+use crate::store::StoreTable;
+use fen_payments::values;
+use serde::Deserialize;
+
+const ORDER_ID_BYTES_MAX: usize = 256;
+
+/// An order, as the API receives it.
+#[derive(Clone, Default, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct OrderRequest {
+    /// The idempotency key. With `loan`, the default is `loan-` and the loan's id.
+    pub(crate) id: Option<String>,
+    /// With `loan`, the default is the amount disbursed.
+    pub(crate) amount: Option<String>,
+    pub(crate) currency: Option<String>,
+    pub(crate) debtor: PaymentParty,
+    pub(crate) creditor: PaymentParty,
+    pub(crate) remittance: Option<String>,
+    pub(crate) reference: Option<String>,
+    pub(crate) end_to_end_id: Option<String>,
+    /// The disbursed loan that this order pays out.
+    pub(crate) loan: Option<String>,
+}
+
+/// Removes the spaces and lower case with which people write an IBAN.
+pub(super) fn account_number(text: &str) -> String {
+    let compact = text.split_whitespace().collect::<String>().to_ascii_uppercase();
+    if values::iban_account(&compact).is_ok() { compact } else { text.trim().to_owned() }
+}
+
+impl PaymentEngine {
+    /// Accepts an order, or returns the payment that an earlier order with its id created.
+    pub(crate) fn order<'a>(&'a self, order: OrderRequest, user: &'a str) -> EngineWork<'a, PaymentRecord> {
+        Box::pin(async move {
+            let payment = self.validate(order, user).await?;
+            let lock = self.lock(payment.id).await;
+            if let Some(earlier) = self.load(payment.id)? {
+                let is_same = earlier.terms == payment.terms && earlier.loan == payment.loan;
+                let conflict = format!("the order id belongs to payment {}, which differs", earlier.id);
+                return if is_same { Ok(earlier) } else { Err(InterbankError::Conflict(conflict)) };
+            }
+            let mut edit = lock.edit(payment);
+            self.admit(&mut edit).await?;
+            self.save(&mut edit).await?;
+            // The order is durable, so a timer completes it if the ledger is unavailable now.
+            let _retried = self.run(&mut edit).await;
+            self.require(edit.payment.id)
+        })
+    }
+
+    /// Stores a payment file, unless another file has used its id.
+    pub(crate) async fn register_file(&self, id: &str, content: &[u8]) -> Result<(), InterbankError> {
+        let (key, hash) = (format!("file {id}"), ids::hash(content));
+        let _lock = self.lock(PaymentId::of_order(&key)).await;
+        if self.store.get(StoreTable::Settings, key.as_bytes())?.is_some_and(|known| known != hash.as_bytes())
+        {
+            let conflict = "DU01: a file with this initiator and message id had different content";
+            return Err(InterbankError::Conflict(conflict.to_owned()));
+        }
+        let message = StoreTable::Messages.put(hash.as_bytes(), content.to_vec());
+        self.store
+            .commit(vec![message, StoreTable::Settings.put(key.as_bytes(), hash.into_bytes())])
+            .durable()
+            .await
+    }
+
+    /// Rejects a new outgoing payment that would exceed the position limit.
+    pub(super) async fn admit(&self, edit: &mut PaymentEdit<'_>) -> Result<(), InterbankError> {
+        let Some(limit) = self.rules.position_limit else { return Ok(()) };
+        if !self.position.admit(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit).await? {
+            let text = "the settlement position would exceed its limit";
+            edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT, text));
+            edit.payment.note(format!("Rejected: {text}"));
+            self.apply(edit, PaymentEvent::Refused);
+        }
+        Ok(())
+    }
+
+    async fn validate(&self, mut order: OrderRequest, user: &str) -> Result<PaymentRecord, InterbankError> {
+        let (rules, invalid) =
+            (&self.rules, |field: &str, cause: &str| InterbankError::invalid(field, cause));
+        for party in [&mut order.debtor, &mut order.creditor] {
+            party.account = account_number(&party.account);
+        }
+        let account =
+            rules.account(&order.debtor.account).filter(|account| *account != rules.accounts.suspense);
+        let account =
+            account.ok_or_else(|| invalid("debtor.account", "not the number of a customer's account"))?;
+        if !order.debtor.bank.is_empty() && !rules.is_own_bank(&order.debtor.bank) {
+            return Err(invalid("debtor.bank", "the debtor must be a customer of this bank"));
+        }
+        order.debtor.bank.clone_from(&rules.bank);
+        if rules.is_own_bank(&order.creditor.bank) {
+            return Err(invalid("creditor.bank", "this is the bank itself; use `fen pay`"));
+        }
+        let amount = order.amount.as_deref().map(|text| values::decimal(text, rules.currency.decimals()));
+        let mut amount = amount.transpose().map_err(|cause| invalid("amount", cause))?;
+        let loan =
+            order.loan.as_deref().map(|text| values::id(text).ok_or_else(|| invalid("loan", "not an id")));
+        let loan = loan.transpose()?;
+        if let Some(loan) = loan {
+            let facts = Box::pin(self.ledger.loan(loan)).await?.filter(|facts| facts.account == account);
+            let facts =
+                facts.ok_or_else(|| invalid("loan", "no such loan was disbursed to the debtor's account"))?;
+            if *amount.get_or_insert(facts.drawn) > facts.drawn {
+                return Err(invalid("amount", "it exceeds the amount disbursed"));
+            }
+        }
+        let order_id = order.id.or_else(|| loan.map(|loan| format!("loan-{loan}")));
+        let order_id = order_id.filter(|id| (1..=ORDER_ID_BYTES_MAX).contains(&id.len()));
+        let order_id = order_id.ok_or_else(|| invalid("id", "an order needs an id of 1 to 256 bytes"))?;
+        let terms = PaymentTerms {
+            amount: amount.ok_or_else(|| invalid("amount", "it is missing"))?,
+            currency: order.currency.unwrap_or_else(|| rules.profile.currency.clone()),
+            debtor: order.debtor,
+            creditor: order.creditor,
+            end_to_end_id: order.end_to_end_id.unwrap_or_else(|| "NOTPROVIDED".to_owned()),
+            remittance: order.remittance,
+            reference: order.reference,
+        };
+        let id = PaymentId::of_order(&order_id);
+        let mut payment = PaymentRecord::new(id, PaymentKind::Outgoing, PaymentState::outgoing(), terms);
+        (payment.account, payment.loan) = (account.get(), loan);
+        (payment.order_id, payment.ordered_by) = (Some(order_id), Some(user.to_owned()));
+        payment.note(format!("Ordered by {user}"));
+        match rules.profile.check(&self.credit_transfer(&payment)) {
+            Ok(()) => Ok(payment),
+            Err(reason) => Err(invalid(&reason.code, &reason.text.unwrap_or_default())),
+        }
+    }
+}

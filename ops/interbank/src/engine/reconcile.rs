@@ -1,0 +1,199 @@
+//! Compares the clearing house's statements with the payments and with the settlement account.
+//!
+//! A booked entry is proof of settlement, so it ends doubt. A statement (camt.053) is checked in both
+//! directions: each entry must be a posted payment, and each posted payment must be an entry.
+
+use super::inbound::{MessageSource, newest_first};
+use super::{EngineWork, PaymentEngine, run_all};
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::iso;
+use crate::machine::PaymentEvent;
+use crate::payment::{PaymentKind, signed, timestamp};
+use crate::store::StoreTable;
+use serde_json::{Value, json};
+use std::collections::HashSet;
+use std::time::Duration;
+
+/// The number of differences that a report lists. It counts all.
+const LISTED_DIFFERENCES_MAX: usize = 1_000;
+/// A cross-shard posting reaches the settlement account after it is acknowledged, so a balance that differs is
+/// read again.
+const BALANCE_ATTEMPTS: u32 = 4;
+const BALANCE_DELAY: Duration = Duration::from_millis(250);
+
+/// The result of checking one entry.
+enum EntryMatch {
+    Payment(PaymentId),
+    Difference(&'static str, Option<PaymentId>),
+    /// Not booked, or not a payment: for example a liquidity transfer, which the balance covers.
+    Other,
+}
+
+impl PaymentEngine {
+    pub(super) fn on_notification<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        notice: &'a iso::Statement,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            for result in
+                run_all(notice.entries.iter().map(|entry| self.check_entry(source, entry, None)).collect())
+                    .await
+            {
+                if let EntryMatch::Difference(kind, _) = result? {
+                    self.list_rejected(source.hash, kind, "an entry of the notification matches no payment");
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Matches an entry, settles its payment if that was outstanding, and records the statement that lists it.
+    fn check_entry<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        entry: &'a iso::Entry,
+        statement: Option<&'a str>,
+    ) -> EngineWork<'a, EntryMatch> {
+        Box::pin(async move {
+            if !entry.is_booked || (entry.transaction_id.is_none() && entry.message_id.is_none()) {
+                return Ok(EntryMatch::Other);
+            }
+            let original = iso::Original {
+                message_id: entry.message_id.clone().unwrap_or_default(),
+                message_name: entry.message_name.clone().unwrap_or_default(),
+                transaction_id: entry.transaction_id.clone(),
+                ..iso::Original::default()
+            };
+            let kinds = if entry.is_credit {
+                [PaymentKind::Incoming, PaymentKind::IncomingReturn]
+            } else {
+                [PaymentKind::Outgoing, PaymentKind::OutgoingReturn]
+            };
+            let Some(payment) = self.find(&original, &kinds)? else {
+                return Ok(EntryMatch::Difference("unknown_entry", None));
+            };
+            let difference = |kind| Ok(EntryMatch::Difference(kind, Some(payment.id)));
+            if payment.money() != entry.amount {
+                return difference("amount_differs");
+            }
+            let mut edit = self.open(payment.id).await?;
+            if self.conclude(&mut edit, PaymentEvent::Settled) {
+                let name = if statement.is_some() { "camt.053" } else { "camt.054" };
+                edit.payment
+                    .note_message(format!("The clearing house has booked the payment ({name})"), source.hash);
+                self.commit(&mut edit).await?;
+            }
+            if !edit.payment.state.has_moved() {
+                return difference("not_posted");
+            }
+            match (statement, &edit.payment.statement) {
+                (Some(statement), Some(earlier)) if statement != earlier => {
+                    return difference("listed_twice");
+                }
+                (Some(statement), None) => {
+                    edit.payment.statement = Some(statement.to_owned());
+                    edit.payment.note_message(
+                        format!("Reconciled with statement {statement} (camt.053)"),
+                        source.hash,
+                    );
+                    edit.staged.writes.push(StoreTable::Unreconciled.delete(&payment.id.bytes()));
+                    self.commit(&mut edit).await?;
+                }
+                (Some(_) | None, _) => {}
+            }
+            Ok(EntryMatch::Payment(payment.id))
+        })
+    }
+
+    pub(super) fn on_statement<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        statement: &'a iso::Statement,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let (mut matched, mut other, mut differences) = (HashSet::new(), 0_u64, Vec::new());
+            let work =
+                statement.entries.iter().map(|entry| self.check_entry(source, entry, Some(&statement.id)));
+            for (entry, result) in statement.entries.iter().zip(run_all(work.collect()).await) {
+                let (kind, payment) = match result? {
+                    EntryMatch::Payment(id) if matched.insert(id) => continue,
+                    EntryMatch::Payment(id) => ("listed_twice", Some(id)),
+                    EntryMatch::Difference(kind, payment) => (kind, payment),
+                    EntryMatch::Other => {
+                        other += 1;
+                        continue;
+                    }
+                };
+                let (id, amount) = (&entry.transaction_id, entry.amount.decimal());
+                differences
+                    .push(json!({"kind": kind, "payment": payment, "transaction_id": id, "amount": amount}));
+            }
+            let closing = statement.closing.as_ref().map(|balance| {
+                if balance.is_credit { signed(balance.amount.minor) } else { -signed(balance.amount.minor) }
+            });
+            let (mut position, mut missing) = self.position_at(source, statement).await?;
+            for _ in 1..BALANCE_ATTEMPTS {
+                if closing.is_some_and(|closing| closing != position) {
+                    tokio::time::sleep(BALANCE_DELAY).await;
+                    (position, missing) = self.position_at(source, statement).await?;
+                }
+            }
+            differences.append(&mut missing);
+            if let Some(closing) = closing.filter(|closing| *closing != position) {
+                differences.insert(
+                    0,
+                    json!({"kind": "balance_differs", "amount": self.rules.decimal(closing - position)}),
+                );
+            }
+            let count = differences.len();
+            differences.truncate(LISTED_DIFFERENCES_MAX);
+            let report = json!({
+                "statement": statement.id, "created": timestamp(source.created_ms).to_string(), "message": source.hash,
+                "balanced": count == 0, "matched": matched.len(), "other_entries": other,
+                "closing_balance": closing.map(|closing| self.rules.decimal(closing)),
+                "ledger_position": self.rules.decimal(position),
+                "difference_count": count, "differences": differences,
+            });
+            if count > 0 {
+                tracing::warn!(
+                    statement = statement.id,
+                    differences = count,
+                    "the statement differs from the ledger"
+                );
+            }
+            let key = newest_first(source.created_ms, &statement.id);
+            self.store
+                .commit(vec![StoreTable::Reconciliations.put(&key, report.to_string().into_bytes())])
+                .durable()
+                .await
+        })
+    }
+
+    /// Returns the settlement account's balance without the payments that belong to later statements, and the
+    /// payments that this statement should have listed.
+    async fn position_at(
+        &self,
+        source: MessageSource<'_>,
+        statement: &iso::Statement,
+    ) -> Result<(i128, Vec<Value>), InterbankError> {
+        let (mut position, unlisted) = {
+            let _no_postings = self.postings.write().await;
+            (self.ledger.position().await?.posted, self.store.all_keys(StoreTable::Unreconciled)?)
+        };
+        let (last_day, mut missing) = (statement.closing.as_ref().map(|balance| balance.date), Vec::new());
+        for id in unlisted.iter().filter_map(|key| PaymentId::from_key(key)) {
+            let payment = self.require(id)?;
+            let is_later_day = payment.settlement_date().zip(last_day).is_some_and(|(day, last)| day > last);
+            if is_later_day || payment.changed_ms >= source.created_ms {
+                position -= payment.position_change();
+            } else {
+                let (transaction_id, amount) =
+                    (&payment.references.transaction_id, payment.money().decimal());
+                missing.push(json!({"kind": "not_listed", "payment": id, "transaction_id": transaction_id, "amount": amount}));
+            }
+        }
+        Ok((position, missing))
+    }
+}

@@ -1,0 +1,332 @@
+//! Returns and recalls, in both directions.
+//!
+//! A return is a payment of its own, linked to the one that it returns. The link is made under the original's
+//! lock, which is always taken before the return's, and both records are stored in one commit.
+
+use super::inbound::{MessageSource, index_transaction};
+use super::{EngineWork, PaymentEdit, PaymentEngine, compose, encode};
+use crate::config::bank_key;
+use crate::error::InterbankError;
+use crate::ids::{PaymentId, fresh_message_id};
+use crate::iso::{self, reason};
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentState};
+use crate::payment::{
+    MessageReferences, PaymentKind, PaymentReason, PaymentRecall, PaymentRecord, PaymentTerms, RecallStatus,
+    now_ms, timestamp,
+};
+use jiff::civil::Date;
+
+fn conflict(text: impl Into<String>) -> InterbankError {
+    InterbankError::Conflict(text.into())
+}
+
+/// Returns the terms of a payment in the opposite direction.
+fn reversed(terms: &PaymentTerms) -> PaymentTerms {
+    PaymentTerms { debtor: terms.creditor.clone(), creditor: terms.debtor.clone(), ..terms.clone() }
+}
+
+fn close_recall(payment: &mut PaymentRecord, status: RecallStatus, answer: Option<&str>) {
+    if let Some(recall) =
+        payment.follow_up.recall.as_mut().filter(|recall| recall.status == RecallStatus::Open)
+    {
+        (recall.status, recall.answer) = (status, answer.map(str::to_owned));
+    }
+}
+
+impl PaymentEngine {
+    fn today(&self) -> Date {
+        self.rules.profile.calendar.date(timestamp(now_ms()))
+    }
+
+    fn new_recall(&self, id: String, code: &str) -> PaymentRecall {
+        let answer_by = self.rules.profile.recall_answer_deadline(self.today()).to_string();
+        let (reason, status) = (code.to_owned(), RecallStatus::Open);
+        PaymentRecall { id, reason, status, answer: None, answer_by, requested_ms: now_ms() }
+    }
+
+    /// Returns the last day for a recall, if it has passed.
+    fn missed_deadline(&self, payment: &PaymentRecord, code: &str) -> Option<Date> {
+        let deadline = self.rules.profile.recall_deadline(payment.settlement_date()?, code)?;
+        Some(deadline).filter(|deadline| *deadline < self.today())
+    }
+
+    /// Sends an incoming payment back, unless a return of it has been made or is in progress.
+    pub(super) fn start_return<'a>(
+        &'a self,
+        edit: &'a mut PaymentEdit<'_>,
+        code: &'a str,
+        user: &'a str,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            self.follow_return(edit)?;
+            let original = &mut edit.payment;
+            if original.kind != PaymentKind::Incoming || !original.state.has_moved() {
+                return Err(conflict("only an incoming payment that has settled can be returned"));
+            }
+            if original.follow_up.returned_by.is_some() {
+                return self.commit(edit).await;
+            }
+            let id = original.id.of_return(original.follow_up.returns_rejected);
+            let (kind, state) = (PaymentKind::OutgoingReturn, PaymentState::outgoing());
+            let mut payment = PaymentRecord::new(id, kind, state, reversed(&original.terms));
+            let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
+            payment.account =
+                if is_in_suspense { self.rules.accounts.suspense.get() } else { original.account };
+            payment.references.uetr.clone_from(&original.references.uetr);
+            (payment.follow_up.original, payment.follow_up.return_reason) =
+                (Some(original.id), Some(code.to_owned()));
+            payment.ordered_by = Some(user.to_owned());
+            payment.note(format!("Ordered by {user} as the return of payment {} with {code}", original.id));
+            original.follow_up.returned_by = Some(id);
+            original.note(format!("Return {id} ordered by {user} with {code}"));
+
+            let mut sending = self.lock(id).await.edit(payment);
+            self.admit(&mut sending).await?;
+            self.save_both(edit, &mut sending).await?;
+            // The return is durable, so a timer completes it if the ledger is unavailable now.
+            let _retried = self.run(&mut sending).await;
+            if self.follow_return(edit)? { self.commit(edit).await } else { Ok(()) }
+        })
+    }
+
+    /// Stores a payment and its new return in one commit.
+    async fn save_both(
+        &self,
+        original: &mut PaymentEdit<'_>,
+        new: &mut PaymentEdit<'_>,
+    ) -> Result<(), InterbankError> {
+        let watched = crate::store::StoreTable::Watched.put(&new.payment.id.bytes(), Vec::new());
+        original.staged.writes.append(&mut new.staged.writes);
+        original.staged.writes.push(encode(&new.payment)?);
+        original.staged.writes.extend((!new.payment.state.is_final()).then_some(watched));
+        self.save(original).await?;
+        self.watch(&new.payment);
+        Ok(())
+    }
+
+    /// Records the result of this bank's return in the returned payment, and returns whether there is one.
+    pub(super) fn follow_return(&self, edit: &mut PaymentEdit<'_>) -> Result<bool, InterbankError> {
+        let Some(id) = edit.payment.pending_return() else { return Ok(false) };
+        let (sent, payment) = (self.require(id)?, &mut edit.payment);
+        if sent.state.has_moved() {
+            payment.follow_up.returned = sent.terms.amount;
+            payment.note(format!("Return {id} has settled"));
+            close_recall(payment, RecallStatus::Accepted, None);
+        } else if sent.state.is_rejected() {
+            let code = sent.reason.map(|reason| reason.code).unwrap_or_default();
+            payment.follow_up.returned_by = None;
+            payment.follow_up.returns_rejected = payment.follow_up.returns_rejected.saturating_add(1);
+            payment.note(format!("Return {id} was rejected with {code}"));
+            if !sent.state.is_known && [reason::INSUFFICIENT_FUNDS, reason::CLOSED_ACCOUNT].contains(&&*code)
+            {
+                self.reject_recall(edit, &code);
+            }
+        } else {
+            return Ok(false);
+        }
+        Ok(true)
+    }
+
+    /// Rejects the other bank's open recall, if there is one.
+    pub(super) fn reject_recall(&self, edit: &mut PaymentEdit<'_>, code: &str) {
+        let Some(recall) = edit.payment.open_recall() else { return };
+        let body = compose::recall_rejection(&recall.id, self.original(&edit.payment), code);
+        close_recall(&mut edit.payment, RecallStatus::Rejected, Some(code));
+        self.send(edit, &format!("Recall rejected with {code}"), body);
+    }
+
+    /// Asks the other bank to return an outgoing payment.
+    pub(super) fn start_recall(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        code: &str,
+        user: &str,
+    ) -> Result<(), InterbankError> {
+        let payment = &mut edit.payment;
+        if payment.kind != PaymentKind::Outgoing || !payment.state.has_moved() {
+            return Err(conflict("only an outgoing payment that has settled can be recalled"));
+        }
+        if payment.follow_up.recall.as_ref().is_some_and(|recall| recall.status != RecallStatus::Rejected) {
+            return Ok(());
+        }
+        if payment.follow_up.returned >= payment.terms.amount {
+            return Err(conflict("the payment has been returned"));
+        }
+        if let Some(deadline) = self.missed_deadline(payment, code) {
+            return Err(conflict(format!("the last day for a recall with {code} was {deadline}")));
+        }
+        payment.follow_up.recall = Some(self.new_recall(fresh_message_id(), code));
+        payment.note(format!("Recalled by {user} with {code}"));
+        self.send_recall(edit);
+        Ok(())
+    }
+
+    /// Credits a return. The clearing house has settled it already, so what cannot be matched goes to suspense.
+    pub(super) fn on_return<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        item: &'a iso::Return,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let mut original = match self.find(&item.original, &[PaymentKind::Outgoing])? {
+                Some(payment) => Some(self.open(payment.id).await?),
+                None => None,
+            };
+            let payment = self.incoming_return(source, item);
+            let lock = self.lock(payment.id).await;
+            let earlier = self.load(payment.id)?;
+            let is_new = earlier.is_none();
+            let mut edit = lock.edit(earlier.unwrap_or(payment));
+            if is_new {
+                edit.staged.writes.push(index_transaction(&edit.payment));
+                let is_valid = item.amount.currency == self.rules.profile.currency && item.amount.minor > 0;
+                let is_linked = match original.as_mut().filter(|_| is_valid) {
+                    Some(original) => self.link_return(source, original, &mut edit).await?,
+                    None => false,
+                };
+                if !is_valid {
+                    let text = "the amount is zero or not in the scheme's currency";
+                    edit.payment.reason = Some(PaymentReason::new(reason::CURRENCY_NOT_ALLOWED, text));
+                    edit.payment.state = edit.payment.state.at(PaymentPhase::Declined);
+                } else if !is_linked {
+                    let text = "it matches no payment that can still be returned";
+                    edit.payment.reason = Some(PaymentReason::new(reason::NOT_RECEIVED, text));
+                    edit.payment.note(format!("Goes to the suspense account: {text}"));
+                }
+            }
+            self.commit(&mut edit).await?;
+            self.answer(&mut edit);
+            self.commit(&mut edit).await?;
+            // A payer who still owes the payment now has the money for it.
+            match original.as_mut() {
+                Some(original) if original.payment.state.phase == PaymentPhase::Owed => {
+                    self.apply(original, PaymentEvent::Retry);
+                    self.commit(original).await
+                }
+                Some(_) | None => Ok(()),
+            }
+        })
+    }
+
+    fn incoming_return(&self, source: MessageSource<'_>, item: &iso::Return) -> PaymentRecord {
+        let original = item.original.transaction_id.as_ref().unwrap_or(&item.original.message_id);
+        let id = PaymentId::of_incoming_return(bank_key(&self.rules.clearing_house), original, &item.id);
+        let terms = PaymentTerms {
+            amount: item.amount.minor,
+            currency: item.amount.currency.clone(),
+            end_to_end_id: item.original.end_to_end_id.clone().unwrap_or_default(),
+            ..PaymentTerms::default()
+        };
+        let state = PaymentState::incoming(CreditTarget::Suspense, true);
+        let mut payment = PaymentRecord::new(id, PaymentKind::IncomingReturn, state, terms);
+        payment.references = MessageReferences {
+            message_id: source.id.to_owned(),
+            transaction_id: item.id.clone(),
+            uetr: item.original.uetr.clone(),
+            settlement_date: item.settlement_date.map(|date| date.to_string()),
+            ..MessageReferences::default()
+        };
+        payment.follow_up.return_reason = Some(item.reason.code.clone());
+        payment
+            .note_message(format!("Received as a return with {} (pacs.004)", item.reason.code), source.hash);
+        payment
+    }
+
+    /// Directs a new return to the payer, if that much of the payment has not been returned yet.
+    async fn link_return(
+        &self,
+        source: MessageSource<'_>,
+        original: &mut PaymentEdit<'_>,
+        edit: &mut PaymentEdit<'_>,
+    ) -> Result<bool, InterbankError> {
+        let (new, total) = (&mut edit.payment, original.payment.follow_up.returned);
+        let total = total.saturating_add(new.terms.amount);
+        if total > original.payment.terms.amount {
+            return Ok(false);
+        }
+        // A return can overtake the status of its payment, and proves that the payment settled.
+        if self.conclude(original, PaymentEvent::Settled) {
+            original.payment.note_message("A return shows that the payment has settled", source.hash);
+            self.commit(original).await?;
+        }
+        let payment = &mut original.payment;
+        if !payment.state.has_moved() {
+            return Ok(false);
+        }
+        new.terms = PaymentTerms { amount: new.terms.amount, ..reversed(&payment.terms) };
+        (new.account, new.state.target) = (payment.account, CreditTarget::Account);
+        new.follow_up.original = Some(payment.id);
+        (payment.follow_up.returned, payment.follow_up.returned_by) = (total, Some(new.id));
+        let code = new.follow_up.return_reason.as_deref().unwrap_or_default();
+        payment.note_message(format!("{} returned with {code} (pacs.004)", new.money()), source.hash);
+        close_recall(payment, RecallStatus::Accepted, None);
+        self.save_both(original, edit).await?;
+        Ok(true)
+    }
+
+    pub(super) fn on_recall<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        recall: &'a iso::Recall,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let Some(payment) = self.find(&recall.original, &[PaymentKind::Incoming])? else {
+                self.list_rejected(source.hash, "unknown_payment", "the recall refers to no known payment");
+                let body =
+                    compose::recall_rejection(&recall.id, recall.original.clone(), reason::NOT_RECEIVED);
+                return self.send_alone(body).await;
+            };
+            let mut edit = self.open(payment.id).await?;
+            self.follow_return(&mut edit)?;
+            let (payment, code) = (&mut edit.payment, &recall.reason.code);
+            let rejection = match payment.follow_up.recall.as_ref().filter(|earlier| earlier.id == recall.id)
+            {
+                Some(earlier) if earlier.status == RecallStatus::Rejected => earlier.answer.clone(),
+                Some(_) => return self.commit(&mut edit).await,
+                None if payment.state.is_rejected() => Some(reason::NOT_RECEIVED.to_owned()),
+                None if payment.follow_up.returned > 0 => Some(reason::ALREADY_RETURNED.to_owned()),
+                None => self.missed_deadline(payment, code).map(|_| reason::LEGAL.to_owned()),
+            };
+            payment.follow_up.recall = Some(self.new_recall(recall.id.clone(), code));
+            payment.note_message(
+                format!("The payer's bank recalls the payment with {code} (camt.056)"),
+                source.hash,
+            );
+            if let Some(code) = rejection {
+                self.reject_recall(&mut edit, &code);
+            }
+            self.commit(&mut edit).await
+        })
+    }
+
+    pub(super) fn on_resolution<'a>(
+        &'a self,
+        source: MessageSource<'a>,
+        item: &'a iso::Resolution,
+    ) -> EngineWork<'a> {
+        Box::pin(async move {
+            let Some(payment) = self.find(&item.original, &[PaymentKind::Outgoing])? else {
+                self.list_rejected(source.hash, "unknown_payment", "the response refers to no known payment");
+                return Ok(());
+            };
+            let mut edit = self.open(payment.id).await?;
+            let payment = &mut edit.payment;
+            let is_current =
+                |recall: &PaymentRecall| item.recall_id.as_ref().is_none_or(|id| *id == recall.id);
+            if !payment.open_recall().is_some_and(is_current) {
+                return Ok(());
+            }
+            let text = match item.outcome {
+                iso::RecallOutcome::Accepted => "The recall was accepted; waiting for the return".to_owned(),
+                iso::RecallOutcome::Pending => "The recall is pending".to_owned(),
+                iso::RecallOutcome::Rejected => {
+                    let code = item.reason.as_ref().map_or(reason::NOT_SPECIFIED, |reason| &reason.code);
+                    close_recall(payment, RecallStatus::Rejected, Some(code));
+                    format!("The recall was rejected with {code}")
+                }
+            };
+            payment.note_message(format!("{text} (camt.029)"), source.hash);
+            self.commit(&mut edit).await
+        })
+    }
+}

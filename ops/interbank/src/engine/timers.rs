@@ -1,0 +1,186 @@
+//! What happens to a payment as time passes. All deadlines derive from the stored record, so they survive a
+//! restart. Intervals grow with the age of what they wait for.
+
+use super::{PaymentEdit, PaymentEngine, TASKS_MAX};
+use crate::config::RecallPolicy;
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::iso::reason;
+use crate::machine::{PaymentEvent, PaymentPhase};
+use crate::payment::{PaymentKind, PaymentRecord, now_ms, timestamp};
+use crate::store::locked;
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+const TICK: Duration = Duration::from_millis(20);
+const POSITION_INTERVAL: Duration = Duration::from_millis(500);
+const SECOND_MS: i64 = 1_000;
+const HOUR_MS: i64 = 3_600_000;
+/// The number of rejected returns after which a clerk has to answer a recall.
+const AUTOMATIC_RETURNS_MAX: u32 = 8;
+
+fn ms(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+}
+
+/// Returns whether money in suspense waits for the result of a screening case.
+fn awaits_screening(payment: &PaymentRecord) -> bool {
+    payment.follow_up.awaits_screening && payment.is_in_suspense() && payment.pending_return().is_none()
+}
+
+impl PaymentEngine {
+    /// Fires the timers until the future is dropped.
+    pub(crate) async fn run_timers(self: Arc<Self>) -> Infallible {
+        let permits = Arc::new(Semaphore::new(TASKS_MAX));
+        loop {
+            let due = locked(&self.watchlist).pop_due(now_ms());
+            let Some(id) = due else {
+                tokio::time::sleep(TICK).await;
+                continue;
+            };
+            let (engine, permit) = (self.clone(), permits.clone().acquire_owned().await);
+            tokio::spawn(async move {
+                if let Err(error) = engine.on_timer(id).await {
+                    locked(&engine.watchlist).fail(id, error.to_string(), now_ms());
+                }
+                drop(permit);
+            });
+        }
+    }
+
+    /// Keeps the reading of the settlement position fresh until the future is dropped.
+    pub(crate) async fn follow_position(self: Arc<Self>) -> Infallible {
+        loop {
+            tokio::time::sleep(POSITION_INTERVAL).await;
+            // The previous reading stays valid as a lower bound.
+            let _unavailable = self.position.read(&self.ledger).await;
+        }
+    }
+
+    /// Returns the time from which the scheme's timeouts count.
+    fn clock_start_ms(&self, payment: &PaymentRecord) -> i64 {
+        let cycle = self.rules.profile.next_cycle(timestamp(payment.sent_ms));
+        cycle.map_or(payment.sent_ms, |cycle| cycle.cut_off.as_millisecond())
+    }
+
+    fn doubt_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+        let is_waiting = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::Accepted);
+        is_waiting.then(|| self.clock_start_ms(payment) + ms(self.rules.profile.clock.status_request_after()))
+    }
+
+    fn restore_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+        let is_reserved = matches!(payment.state.phase, PaymentPhase::Sent | PaymentPhase::InDoubt);
+        let after = self.rules.profile.clock.restore_payer_after();
+        let after = after.filter(|_| is_reserved && payment.kind == PaymentKind::Outgoing)?;
+        Some(self.clock_start_ms(payment) + ms(after))
+    }
+
+    /// Returns when the status request or the recall is sent again.
+    fn repeat_ms(&self, payment: &PaymentRecord) -> Option<i64> {
+        let grown_ms = if payment.state.is_in_doubt() {
+            ((payment.asked_ms - payment.changed_ms) / 10).min(HOUR_MS)
+        } else {
+            let recall = payment.open_recall().filter(|_| payment.kind.is_outgoing())?;
+            ((payment.asked_ms - recall.requested_ms) / 2).min(24 * HOUR_MS)
+        };
+        Some(payment.asked_ms + grown_ms.max(ms(self.rules.profile.clock.status_request_every())))
+    }
+
+    fn collection_ms(payment: &PaymentRecord) -> Option<i64> {
+        let delay_ms = ((payment.changed_ms - payment.sent_ms) / 10).clamp(SECOND_MS, HOUR_MS);
+        (payment.state.phase == PaymentPhase::Owed).then_some(payment.changed_ms + delay_ms)
+    }
+
+    /// Returns whether the other bank's open recall can be answered without a clerk.
+    fn answers_recall(&self, payment: &PaymentRecord) -> bool {
+        let accepts = self.rules.recalls == RecallPolicy::Accept
+            && payment.state.has_moved()
+            && payment.follow_up.returned_by.is_none()
+            && payment.follow_up.returns_rejected < AUTOMATIC_RETURNS_MAX;
+        payment.kind == PaymentKind::Incoming
+            && payment.open_recall().is_some()
+            && (accepts || payment.state.is_rejected())
+    }
+
+    /// Returns when the payment must be looked at again.
+    pub(super) fn next_timer(&self, payment: &PaymentRecord) -> Option<i64> {
+        let now = now_ms();
+        if payment.state.action().is_some() {
+            // The task that holds the lock is about to perform it.
+            return Some(now + 5 * SECOND_MS);
+        }
+        let polls = payment.state.phase == PaymentPhase::Held
+            || awaits_screening(payment)
+            || payment.pending_return().is_some();
+        let deadlines = [
+            self.doubt_ms(payment),
+            self.restore_ms(payment),
+            self.repeat_ms(payment),
+            Self::collection_ms(payment),
+            self.answers_recall(payment)
+                .then(|| now + 100 * i64::from(payment.follow_up.returns_rejected).pow(2)),
+            polls.then(|| now + ((now - payment.changed_ms) / 100).clamp(SECOND_MS / 2, 30 * SECOND_MS)),
+        ];
+        deadlines.into_iter().flatten().min()
+    }
+
+    async fn on_timer(&self, id: PaymentId) -> Result<(), InterbankError> {
+        let mut edit = self.open(id).await?;
+        if self.follow_return(&mut edit)? || self.advance(&mut edit, now_ms())? {
+            return self.commit(&mut edit).await;
+        }
+        if self.answers_recall(&edit.payment) {
+            if edit.payment.state.has_moved() {
+                return self.start_return(&mut edit, reason::FOLLOWING_RECALL, "the system").await;
+            }
+            self.reject_recall(&mut edit, reason::NOT_RECEIVED);
+            return self.commit(&mut edit).await;
+        }
+        self.watch(&edit.payment);
+        Ok(())
+    }
+
+    /// Applies the first thing that is due, and returns whether there was one.
+    pub(super) fn advance(&self, edit: &mut PaymentEdit<'_>, now: i64) -> Result<bool, InterbankError> {
+        let (payment, is_due) = (&edit.payment, |deadline: Option<i64>| deadline.is_some_and(|ms| ms <= now));
+        let must_restore = is_due(self.restore_ms(payment));
+        if is_due(self.doubt_ms(payment)) || (must_restore && payment.state.phase == PaymentPhase::Sent) {
+            edit.payment.note("In doubt: the clearing house has not reported the result in time");
+            self.apply(edit, PaymentEvent::Timeout);
+            self.request_status(edit);
+        } else if must_restore {
+            edit.payment.note("The scheme's time is up: the bank takes over the reservation");
+            self.apply(edit, PaymentEvent::RestoreDue);
+        } else if is_due(self.repeat_ms(payment)) {
+            if locked(&self.transport_error).is_some() {
+                // The previous request is probably still in the outbox.
+                edit.payment.asked_ms = now;
+            } else if payment.state.is_in_doubt() {
+                self.request_status(edit);
+            } else {
+                self.send_recall(edit);
+            }
+        } else if is_due(Self::collection_ms(payment))
+            || (payment.state.phase == PaymentPhase::Held && self.clearance(payment)?.0 != PaymentEvent::Hold)
+        {
+            self.apply(edit, PaymentEvent::Retry);
+        } else if awaits_screening(payment) {
+            match self.screen(payment)? {
+                (PaymentEvent::Hold, _) => return Ok(false),
+                (_, None) => {
+                    edit.payment.note("Screening is clear");
+                    self.release_from_suspense(edit);
+                }
+                (_, Some(reason)) => {
+                    edit.payment.note(format!("Stays in suspense: {}", reason.text));
+                    (edit.payment.follow_up.awaits_screening, edit.payment.reason) = (false, Some(reason));
+                }
+            }
+        } else {
+            return Ok(false);
+        }
+        Ok(true)
+    }
+}

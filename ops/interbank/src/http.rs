@@ -1,0 +1,172 @@
+//! HTTP listeners and clients, with TLS from PEM files.
+
+use crate::error::InterbankError;
+use axum::Router;
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::Request;
+use hyper::server::conn::http1;
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use std::error::Error;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpListener;
+use tokio_rustls::TlsAcceptor;
+
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+const ACCEPT_DELAY: Duration = Duration::from_millis(100);
+const RESPONSE_BYTES_MAX: usize = 1 << 30;
+
+/// A certificate chain and its private key.
+#[derive(Clone, Copy)]
+pub(crate) struct TlsIdentity<'a> {
+    pub(crate) certificate: &'a Path,
+    pub(crate) key: &'a Path,
+}
+
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+fn tls_error(error: impl std::fmt::Display) -> InterbankError {
+    InterbankError::invalid("TLS", error)
+}
+
+fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, InterbankError> {
+    let chain = CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
+    chain.map_err(|error| InterbankError::invalid(file.display(), error))
+}
+
+fn private_key(file: &Path) -> Result<PrivateKeyDer<'static>, InterbankError> {
+    PrivateKeyDer::from_pem_file(file).map_err(|error| InterbankError::invalid(file.display(), error))
+}
+
+fn roots(ca: Option<&Path>) -> Result<RootCertStore, InterbankError> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(ca.map(certificates).transpose()?.unwrap_or_default());
+    Ok(roots)
+}
+
+/// Returns the TLS side of a listener. With `client_ca`, each client needs a certificate from that CA.
+pub(crate) fn acceptor(
+    identity: TlsIdentity<'_>,
+    client_ca: Option<&Path>,
+) -> Result<TlsAcceptor, InterbankError> {
+    let verifier = match client_ca {
+        Some(_) => WebPkiClientVerifier::builder_with_provider(roots(client_ca)?.into(), provider())
+            .build()
+            .map_err(tls_error)?,
+        None => WebPkiClientVerifier::no_client_auth(),
+    };
+    let builder = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .map_err(tls_error)?;
+    let config = builder
+        .with_client_cert_verifier(verifier)
+        .with_single_cert(certificates(identity.certificate)?, private_key(identity.key)?);
+    Ok(Arc::new(config.map_err(tls_error)?).into())
+}
+
+/// Binds the address and serves it for the lifetime of the runtime.
+pub(crate) async fn serve(
+    address: SocketAddr,
+    tls: Option<TlsAcceptor>,
+    router: Router,
+) -> Result<(), InterbankError> {
+    let listener =
+        TcpListener::bind(address).await.map_err(|error| InterbankError::unavailable(address, error))?;
+    tokio::spawn(async move {
+        loop {
+            let Ok((stream, peer)) = listener.accept().await else {
+                // For example, too many open files.
+                tokio::time::sleep(ACCEPT_DELAY).await;
+                continue;
+            };
+            let _best_effort = stream.set_nodelay(true);
+            let (tls, router) = (tls.clone(), router.clone());
+            tokio::spawn(async move {
+                let Some(tls) = tls else { return serve_connection(Box::new(stream), router).await };
+                match tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.accept(stream)).await {
+                    Ok(Ok(stream)) => serve_connection(Box::new(stream), router).await,
+                    Ok(Err(error)) => tracing::warn!(%peer, %error, "TLS handshake failed"),
+                    Err(_elapsed) => {}
+                }
+            });
+        }
+    });
+    Ok(())
+}
+
+/// A connection with or without TLS. One type for both compiles the server once.
+trait ByteStream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> ByteStream for T {}
+
+async fn serve_connection(stream: Box<dyn ByteStream>, router: Router) {
+    let (stream, service) = (TokioIo::new(stream), TowerToHyperService::new(router));
+    let _client_retries =
+        http1::Builder::new().timer(TokioTimer::new()).serve_connection(stream, service).await;
+}
+
+/// A client with a connection pool.
+#[derive(Clone)]
+pub(crate) struct HttpClient(Client<HttpsConnector<HttpConnector>, Full<Bytes>>);
+
+impl HttpClient {
+    /// Creates a client that trusts only `ca`, and presents `identity` to servers that request one.
+    pub(crate) fn new(ca: Option<&Path>, identity: Option<TlsIdentity<'_>>) -> Result<Self, InterbankError> {
+        let builder = ClientConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()
+            .map_err(tls_error)?;
+        let builder = builder.with_root_certificates(roots(ca)?);
+        let tls = match identity {
+            Some(TlsIdentity { certificate, key }) => builder
+                .with_client_auth_cert(certificates(certificate)?, private_key(key)?)
+                .map_err(tls_error)?,
+            None => builder.with_no_client_auth(),
+        };
+        let mut tcp = HttpConnector::new();
+        tcp.enforce_http(false);
+        tcp.set_nodelay(true);
+        let connector = HttpsConnectorBuilder::new()
+            .with_tls_config(tls)
+            .https_or_http()
+            .enable_http1()
+            .wrap_connector(tcp);
+        Ok(Self(Client::builder(TokioExecutor::new()).build(connector)))
+    }
+
+    /// Sends a request, and returns the response's status and body.
+    pub(crate) async fn send(
+        &self,
+        request: Request<Full<Bytes>>,
+        timeout: Duration,
+    ) -> Result<(u16, Bytes), String> {
+        let exchange = async {
+            let response = self.0.request(request).await.map_err(|error| causes(&error))?;
+            let status = response.status().as_u16();
+            let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
+            Ok((status, body.map_err(|error| error.to_string())?.to_bytes()))
+        };
+        let result = tokio::time::timeout(timeout, exchange).await;
+        result.unwrap_or_else(|_elapsed| Err(format!("no response within {} s", timeout.as_secs())))
+    }
+}
+
+/// Formats an error with its sources, which usually hold the cause.
+fn causes(error: &(dyn Error + 'static)) -> String {
+    let chain = std::iter::successors(Some(error), |error| (*error).source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}

@@ -1,0 +1,126 @@
+//! Identifiers. Every id that guards money is derived from what the payer or the clearing house sent, so a
+//! restart or a second instance derives the same one. **These derivations must never change.**
+
+use crate::machine::PaymentPosting;
+use fen_book::TransferId;
+use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
+use std::fmt::{self, Write as _};
+use uuid::{Builder, Uuid};
+
+/// The id of a payment: 32 hexadecimal digits. It is the id of the payment's reservation in the ledger and, for
+/// what this bank sends, the message id and transaction id.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub(crate) struct PaymentId(u128);
+
+/// Hashes the parts to a version 4 UUID, which is valid as a UETR and is never an id that the ledger reserves.
+fn derive(parts: &[&[u8]]) -> u128 {
+    let mut hasher = Sha256::new();
+    for part in parts {
+        hasher.update((part.len() as u64).to_le_bytes());
+        hasher.update(part);
+    }
+    let mut bytes = [0; 16];
+    bytes.copy_from_slice(&hasher.finalize()[..16]);
+    Builder::from_random_bytes(bytes).into_uuid().as_u128()
+}
+
+impl PaymentId {
+    /// Returns the id of an order. It does not depend on the scheme, so an order cannot be paid through two.
+    pub(crate) fn of_order(order_id: &str) -> Self {
+        Self(derive(&[b"fen-interbank order", order_id.as_bytes()]))
+    }
+
+    /// Returns the id of an incoming credit transfer.
+    pub(crate) fn of_incoming(clearing_house: &str, debtor_bank: &str, transaction_id: &str) -> Self {
+        let parts = ["fen-interbank incoming", clearing_house, debtor_bank, transaction_id];
+        Self(derive(&parts.map(str::as_bytes)))
+    }
+
+    /// Returns the id of an incoming return.
+    pub(crate) fn of_incoming_return(clearing_house: &str, original: &str, return_id: &str) -> Self {
+        Self(derive(&["fen-interbank returned", clearing_house, original, return_id].map(str::as_bytes)))
+    }
+
+    /// Returns the id of an attempt to return this payment.
+    pub(crate) fn of_return(self, attempt: u32) -> Self {
+        Self(derive(&[b"fen-interbank return", &self.bytes(), &attempt.to_le_bytes()]))
+    }
+
+    /// Returns the id of one of this payment's ledger transfers.
+    pub(crate) fn transfer(self, posting: PaymentPosting) -> TransferId {
+        let (name, attempt) = match posting {
+            PaymentPosting::Reserve => return TransferId::new(self.0),
+            PaymentPosting::Post => ("post", 0),
+            PaymentPosting::Void => ("void", 0),
+            PaymentPosting::Cover => ("cover", 0),
+            PaymentPosting::PostCover | PaymentPosting::Book => ("book", 0),
+            PaymentPosting::VoidCover => ("void cover", 0),
+            PaymentPosting::Collect(attempt) => ("collect", attempt),
+            PaymentPosting::Suspend => ("suspend", 0),
+            PaymentPosting::Assign(attempt) => ("assign", attempt),
+            PaymentPosting::Repay => ("repay", 0),
+        };
+        TransferId::new(derive(&[name.as_bytes(), &self.bytes(), &attempt.to_le_bytes()]))
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        u128::from_str_radix(text, 16).ok().filter(|_| is_hex).map(Self)
+    }
+
+    /// Reads the id at the end of a key of the store.
+    pub(crate) fn from_key(key: &[u8]) -> Option<Self> {
+        key.last_chunk().map(|bytes| Self(u128::from_be_bytes(*bytes)))
+    }
+
+    pub(crate) const fn bytes(self) -> [u8; 16] {
+        self.0.to_be_bytes()
+    }
+
+    pub(crate) const fn get(self) -> u128 {
+        self.0
+    }
+
+    pub(crate) fn uetr(self) -> String {
+        Uuid::from_u128(self.0).to_string()
+    }
+}
+
+impl fmt::Display for PaymentId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", self.0)
+    }
+}
+
+impl From<PaymentId> for String {
+    fn from(id: PaymentId) -> Self {
+        id.to_string()
+    }
+}
+
+impl TryFrom<String> for PaymentId {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<Self, Self::Error> {
+        Self::parse(&text).ok_or("a payment id has 32 hexadecimal digits")
+    }
+}
+
+/// Returns a new id for a message that moves no money.
+pub(crate) fn fresh_message_id() -> String {
+    Uuid::now_v7().simple().to_string()
+}
+
+/// Returns the SHA-256 hash in hexadecimal.
+pub(crate) fn hash(bytes: &[u8]) -> String {
+    hex(&Sha256::digest(bytes))
+}
+
+pub(crate) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
+        let _infallible = write!(text, "{byte:02x}");
+        text
+    })
+}

@@ -1,0 +1,241 @@
+//! A payment's transfers in the ledger, and what their statuses mean for the payment.
+//!
+//! Each transfer is sent in a call of its own. The client merges concurrent calls into batches, and an
+//! unavailable shard delays only the payments that need it.
+
+use crate::config::SchemeAccounts;
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::iso::reason;
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
+use crate::payment::{PaymentReason, PaymentRecord, signed};
+use fen_api::Client;
+use fen_book::{
+    Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, LoanId, Transfer,
+    TransferFlags,
+};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// Transfer codes, in the order of `PaymentKind`, and for moves between a customer and the bank's accounts.
+const FIRST_PAYMENT_CODE: u16 = 9_730;
+const IN_DOUBT_CODE: u16 = 9_734;
+const ASSIGNMENT_CODE: u16 = 9_735;
+/// The code of the settlement account, if the program opens it. The other two accounts follow.
+const FIRST_ACCOUNT_CODE: u16 = 9_730;
+
+/// The facts about a loan that payments need.
+#[derive(Debug)]
+pub(crate) struct LoanFacts {
+    pub(crate) account: AccountId,
+    pub(crate) drawn: u128,
+    pub(crate) is_repayable: bool,
+}
+
+/// The bank's money at the clearing house, according to the ledger.
+#[derive(Clone, Copy, Default, Debug)]
+pub(crate) struct SettlementPosition {
+    pub(crate) posted: i128,
+    /// The sum reserved for outgoing payments.
+    pub(crate) reserved: i128,
+}
+
+/// The result of a posting: the event for the state machine, and the reason if the ledger rejected it.
+pub(crate) type PostingResult = (PaymentEvent, Option<PaymentReason>);
+
+/// The ledger of one scheme's currency.
+pub(crate) struct SchemeLedger {
+    pub(crate) client: Client,
+    pub(crate) currency: LedgerCode,
+    pub(crate) accounts: SchemeAccounts,
+}
+
+impl SchemeLedger {
+    /// Opens the scheme's accounts where they are missing, and checks that they can take every posting.
+    pub(crate) async fn prepare(&self) -> Result<(), InterbankError> {
+        let ids = [self.accounts.settlement, self.accounts.in_doubt, self.accounts.suspense];
+        let found = self.client.lookup_accounts(&ids).await?;
+        let limits = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
+            .with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
+            .with(AccountFlags::CLOSED);
+        for ((id, found), code) in ids.into_iter().zip(found).zip(FIRST_ACCOUNT_CODE..) {
+            let invalid = |cause: &str| Err(InterbankError::invalid(format!("account {id}"), cause));
+            if let Some(account) = found {
+                if account.ledger != self.currency || account.flags.intersects(limits) {
+                    return invalid("it must be open, in the scheme's currency and without a balance limit");
+                }
+                continue;
+            }
+            let account = Account { id, ledger: self.currency, code: Code::new(code), ..Account::default() };
+            for outcome in self.client.create_accounts(&[account]).await? {
+                use fen_book::CreateAccountStatus::{Created, Exists};
+                if !matches!(outcome.status, Created | Exists) {
+                    return invalid(outcome.status.name());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn position(&self) -> Result<SettlementPosition, InterbankError> {
+        let account = self.client.lookup_accounts(&[self.accounts.settlement]).await?.pop().flatten();
+        let account =
+            account.ok_or_else(|| InterbankError::unavailable("ledger", "no settlement account"))?;
+        Ok(SettlementPosition {
+            posted: signed(account.debits_posted.get()) - signed(account.credits_posted.get()),
+            reserved: signed(account.credits_pending.get()),
+        })
+    }
+
+    pub(crate) async fn loan(&self, id: u128) -> Result<Option<LoanFacts>, InterbankError> {
+        #[derive(Deserialize)]
+        struct LoanFields {
+            account_id: String,
+            drawn: String,
+            payoff: String,
+        }
+        if id == 0 || id == u128::MAX {
+            return Ok(None);
+        }
+        let Some(text) = self.client.lookup_loans(&[LoanId::new(id)]).await?.pop().flatten() else {
+            return Ok(None);
+        };
+        let facts = serde_json::from_str(&text).ok().and_then(|loan: LoanFields| {
+            let (account, drawn) = (loan.account_id.parse().ok()?, loan.drawn.parse().ok()?);
+            Some(LoanFacts { account, drawn, is_repayable: loan.payoff != "0" })
+        });
+        facts.map(Some).ok_or_else(|| InterbankError::unavailable("ledger", "malformed loan"))
+    }
+
+    fn transfer(&self, payment: &PaymentRecord, posting: PaymentPosting) -> Transfer {
+        use {PaymentPosting as P, TransferFlags as F};
+        let SchemeAccounts { settlement, in_doubt, suspense } = self.accounts;
+        let customer = AccountId::new(payment.account);
+        let reserved = match (payment.kind.is_outgoing(), payment.state.target) {
+            (true, _) => (customer, settlement),
+            (false, CreditTarget::Suspense) => (settlement, suspense),
+            (false, CreditTarget::Account | CreditTarget::Loan) => (settlement, customer),
+        };
+        let code = FIRST_PAYMENT_CODE + payment.kind as u16;
+        let ((debit, credit), flags, pending, code) = match posting {
+            P::Reserve => (reserved, F::PENDING, None, code),
+            P::Post => (reserved, F::POST_PENDING_TRANSFER, Some(P::Reserve), code),
+            P::Void => (reserved, F::VOID_PENDING_TRANSFER, Some(P::Reserve), code),
+            P::Cover => ((in_doubt, settlement), F::PENDING, None, code),
+            P::PostCover => ((in_doubt, settlement), F::POST_PENDING_TRANSFER, Some(P::Cover), code),
+            P::VoidCover => ((in_doubt, settlement), F::VOID_PENDING_TRANSFER, Some(P::Cover), code),
+            P::Book => ((in_doubt, settlement), F::NONE, None, code),
+            P::Collect(_) => ((customer, in_doubt), F::NONE, None, IN_DOUBT_CODE),
+            P::Suspend => ((settlement, suspense), F::NONE, None, code),
+            P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, ASSIGNMENT_CODE),
+        };
+        Transfer {
+            id: payment.id.transfer(posting),
+            debit_account_id: debit,
+            credit_account_id: credit,
+            amount: Amount::new(payment.terms.amount),
+            pending_id: pending.map(|pending| payment.id.transfer(pending)).unwrap_or_default(),
+            // Links a return with its payment in the customer's statement.
+            user_data_128: payment.follow_up.original.unwrap_or(payment.id).get(),
+            ledger: self.currency,
+            code: Code::new(code),
+            flags,
+            ..Transfer::default()
+        }
+    }
+
+    /// Makes a posting, or finds that it was made before. After an error the outcome is unknown.
+    pub(crate) async fn post(
+        &self,
+        payment: &PaymentRecord,
+        posting: PaymentPosting,
+    ) -> Result<PostingResult, InterbankError> {
+        use {CreateTransferStatus as S, PaymentPosting as P};
+        if posting == P::Repay {
+            return Box::pin(self.repay(payment)).await;
+        }
+        let outcomes = self.client.create_transfers(&[self.transfer(payment, posting)]).await?;
+        let status =
+            outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?.status;
+        let exists = status.tells_of_the_id() && status != S::IdAlreadyFailed;
+        let event = match (posting, status) {
+            // An order with other details must not adopt the reservation of an earlier one.
+            (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
+                let open = if status == S::Exists { PaymentEvent::Done } else { PaymentEvent::Refused };
+                Box::pin(self.end_of_reservation(payment.id)).await?.unwrap_or(open)
+            }
+            (_, S::Created)
+            | (P::Post | P::PostCover, S::PendingTransferAlreadyPosted)
+            | (P::Void | P::VoidCover, S::PendingTransferAlreadyVoided | S::PendingTransferExpired) => {
+                PaymentEvent::Done
+            }
+            (P::Void | P::VoidCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
+            _ if exists && posting != P::Reserve => PaymentEvent::Done,
+            _ => PaymentEvent::Refused,
+        };
+        let reason = PaymentReason::new(reason_code(status), format!("the ledger returned {status}"));
+        Ok((event, Some(reason).filter(|_| event != PaymentEvent::Done)))
+    }
+
+    /// Finds out whether a reservation that already exists has been posted or voided.
+    async fn end_of_reservation(&self, id: PaymentId) -> Result<Option<PaymentEvent>, InterbankError> {
+        let ids = [PaymentPosting::Post, PaymentPosting::Void].map(|posting| id.transfer(posting));
+        let found = self.client.lookup_transfers(&ids).await?;
+        let events = [PaymentEvent::AlreadyPosted, PaymentEvent::AlreadyVoided];
+        Ok(found.iter().zip(events).find(|(transfer, _)| transfer.is_some()).map(|(_, event)| event))
+    }
+
+    async fn repay(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
+        let event = json!({
+            "id": payment.id.transfer(PaymentPosting::Repay).to_string(),
+            "loan_id": payment.loan.unwrap_or_default().to_string(),
+            "amount": payment.terms.amount.to_string(),
+        });
+        let response = self.client.execute(&json!({"op": "repay", "events": [event]}).to_string()).await?;
+        let result: Value = serde_json::from_str(&response).unwrap_or_default();
+        match result["results"][0]["status"].as_str() {
+            Some("created" | "exists") => Ok((PaymentEvent::Done, None)),
+            Some(status) => {
+                let text = format!("the loan returned {status}; the money stays in the borrower's account");
+                Ok((PaymentEvent::Refused, Some(PaymentReason::new(reason::NOT_SPECIFIED, text))))
+            }
+            None => Err(InterbankError::unavailable("ledger", response)),
+        }
+    }
+}
+
+/// Returns the ISO 20022 reason code for a rejection by the ledger.
+fn reason_code(status: CreateTransferStatus) -> &'static str {
+    use CreateTransferStatus as S;
+    let table: [(&[S], &str); 7] = [
+        (&[S::ExceedsCredits, S::ExceedsHolds], reason::INSUFFICIENT_FUNDS),
+        (
+            &[
+                S::DebitAccountNotFound,
+                S::CreditAccountNotFound,
+                S::DebitAccountIdMustNotBeZero,
+                S::CreditAccountIdMustNotBeZero,
+                S::DebitAccountIsAControlAccount,
+                S::CreditAccountIsAControlAccount,
+            ],
+            reason::INCORRECT_ACCOUNT,
+        ),
+        (
+            &[S::DebitAccountAlreadyClosed, S::CreditAccountAlreadyClosed, S::CustomerIsClosed],
+            reason::CLOSED_ACCOUNT,
+        ),
+        (&[S::DebitAccountIsDormant, S::CustomerMayNotPay], reason::BLOCKED_ACCOUNT),
+        (
+            &[S::AccountsMustHaveTheSameLedger, S::TransferMustHaveTheSameLedgerAsAccounts],
+            reason::CURRENCY_NOT_ALLOWED,
+        ),
+        (&[S::PayeeNotAllowed, S::OutsideDatesOfRule], reason::TRANSACTION_FORBIDDEN),
+        (&[S::IdAlreadyFailed], reason::NOT_SPECIFIED),
+    ];
+    match table.into_iter().find(|(statuses, _)| statuses.contains(&status)) {
+        Some((_, code)) => code,
+        None if status.tells_of_the_id() => reason::DUPLICATE,
+        None if S::OF_RULES.contains(&status) || status == S::ExceedsDebits => reason::AMOUNT_NOT_ALLOWED,
+        None => reason::NOT_SPECIFIED,
+    }
+}

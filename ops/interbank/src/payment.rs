@@ -1,0 +1,340 @@
+//! The record of a payment, as the store keeps it and as the API and the pages show it.
+
+use crate::ids::PaymentId;
+use crate::iso;
+use crate::machine::{PaymentPhase, PaymentState};
+use jiff::Timestamp;
+use jiff::civil::Date;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// The length at which a history starts to drop lines from its middle.
+const HISTORY_LINES_MAX: usize = 100;
+
+/// Returns the time in milliseconds since 1970.
+pub(crate) fn now_ms() -> i64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
+}
+
+pub(crate) fn timestamp(ms: i64) -> Timestamp {
+    Timestamp::from_millisecond(ms).unwrap_or_default()
+}
+
+/// Converts an amount for sums that can be negative.
+pub(crate) fn signed(minor: u128) -> i128 {
+    i128::try_from(minor).unwrap_or(i128::MAX)
+}
+
+/// The direction and type of a payment.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum PaymentKind {
+    Outgoing,
+    Incoming,
+    OutgoingReturn,
+    IncomingReturn,
+}
+
+impl PaymentKind {
+    pub(crate) const fn is_outgoing(self) -> bool {
+        matches!(self, Self::Outgoing | Self::OutgoingReturn)
+    }
+
+    /// Returns the type of the message that carries such a payment.
+    pub(crate) const fn message(self) -> iso::Kind {
+        match self {
+            Self::Outgoing | Self::Incoming => iso::Kind::Transfer,
+            Self::OutgoingReturn | Self::IncomingReturn => iso::Kind::Return,
+        }
+    }
+}
+
+/// The debtor or creditor.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct PaymentParty {
+    pub(crate) name: String,
+    pub(crate) account: String,
+    pub(crate) bank: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) country: Option<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) address: Vec<String>,
+}
+
+impl From<&iso::Party> for PaymentParty {
+    fn from(party: &iso::Party) -> Self {
+        Self {
+            name: party.name.clone().unwrap_or_default(),
+            account: party.account.as_ref().map(|account| account.id().to_owned()).unwrap_or_default(),
+            bank: party.agent.id().to_owned(),
+            country: party.country.clone(),
+            address: party.address.clone(),
+        }
+    }
+}
+
+/// An ISO 20022 reason code with an explanation for staff. The explanation is never sent to another bank.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct PaymentReason {
+    pub(crate) code: String,
+    pub(crate) text: String,
+}
+
+impl PaymentReason {
+    pub(crate) fn new(code: &str, text: impl Into<String>) -> Self {
+        Self { code: code.to_owned(), text: text.into() }
+    }
+}
+
+impl From<&iso::Reason> for PaymentReason {
+    fn from(reason: &iso::Reason) -> Self {
+        Self::new(&reason.code, reason.text.clone().unwrap_or_default())
+    }
+}
+
+/// The progress of a recall.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum RecallStatus {
+    Open,
+    Accepted,
+    Rejected,
+}
+
+/// The latest recall of a payment: ours for an outgoing payment, the other bank's for an incoming one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PaymentRecall {
+    pub(crate) id: String,
+    pub(crate) reason: String,
+    pub(crate) status: RecallStatus,
+    /// The reason code of a rejection.
+    pub(crate) answer: Option<String>,
+    pub(crate) answer_by: String,
+    pub(crate) requested_ms: i64,
+}
+
+/// A clerk's proposal to end doubt without a message, which a second clerk must confirm.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProposedOutcome {
+    pub(crate) is_settled: bool,
+    pub(crate) by: String,
+}
+
+/// One line of a payment's history.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct HistoryLine {
+    pub(crate) at_ms: i64,
+    pub(crate) text: String,
+    /// The hash of the message that was sent or received.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) message: Option<String>,
+    /// The id of the ledger transfer, as a UUID.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) transfer: Option<String>,
+}
+
+/// What the payer ordered, or what the other bank sent. It never changes.
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct PaymentTerms {
+    pub(crate) amount: u128,
+    pub(crate) currency: String,
+    pub(crate) debtor: PaymentParty,
+    pub(crate) creditor: PaymentParty,
+    pub(crate) end_to_end_id: String,
+    pub(crate) remittance: Option<String>,
+    pub(crate) reference: Option<String>,
+}
+
+/// The ids by which messages refer to a payment.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+pub(crate) struct MessageReferences {
+    pub(crate) message_id: String,
+    pub(crate) transaction_id: String,
+    pub(crate) instruction_id: Option<String>,
+    pub(crate) uetr: Option<String>,
+    pub(crate) settlement_date: Option<String>,
+}
+
+/// What happened to a payment besides its settlement. Empty for most payments.
+#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct PaymentFollowUp {
+    pub(crate) approved_by: Option<String>,
+    /// For a return: the payment that it returns, and the reason code.
+    pub(crate) original: Option<PaymentId>,
+    pub(crate) return_reason: Option<String>,
+    /// The latest return of this payment, unless that was rejected.
+    pub(crate) returned_by: Option<PaymentId>,
+    /// The sum of the settled returns.
+    pub(crate) returned: u128,
+    pub(crate) returns_rejected: u32,
+    pub(crate) recall: Option<PaymentRecall>,
+    pub(crate) proposal: Option<ProposedOutcome>,
+    /// Whether money in suspense waits only for screening, and then goes to the payment's account.
+    pub(crate) awaits_screening: bool,
+    /// The ids of messages that were rejected as duplicates. A status for one is not about this payment.
+    pub(crate) duplicates: Vec<String>,
+}
+
+/// A payment or return in either direction.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PaymentRecord {
+    pub(crate) id: PaymentId,
+    pub(crate) kind: PaymentKind,
+    pub(crate) state: PaymentState,
+    pub(crate) terms: PaymentTerms,
+    pub(crate) references: MessageReferences,
+    /// The customer's account: the payer of an outgoing payment, or the payee of an incoming one.
+    pub(crate) account: u128,
+    /// The loan that is paid out or repaid.
+    pub(crate) loan: Option<u128>,
+    pub(crate) order_id: Option<String>,
+    pub(crate) ordered_by: Option<String>,
+    pub(crate) reason: Option<PaymentReason>,
+    pub(crate) created_ms: i64,
+    /// When the payment was sent or answered. The scheme's clock starts here.
+    pub(crate) sent_ms: i64,
+    /// When the last status request or recall was sent.
+    pub(crate) asked_ms: i64,
+    /// When the phase last changed.
+    pub(crate) changed_ms: i64,
+    /// The clearing house's statement that lists the payment.
+    pub(crate) statement: Option<String>,
+    pub(crate) follow_up: PaymentFollowUp,
+    pub(crate) history: Vec<HistoryLine>,
+}
+
+impl PaymentRecord {
+    /// Creates a record whose messages use the payment's own id.
+    pub(crate) fn new(id: PaymentId, kind: PaymentKind, state: PaymentState, terms: PaymentTerms) -> Self {
+        let now = now_ms();
+        let references = MessageReferences {
+            message_id: id.to_string(),
+            transaction_id: id.to_string(),
+            uetr: Some(id.uetr()),
+            ..MessageReferences::default()
+        };
+        Self {
+            id,
+            kind,
+            state,
+            terms,
+            references,
+            account: 0,
+            loan: None,
+            order_id: None,
+            ordered_by: None,
+            reason: None,
+            created_ms: now,
+            sent_ms: now,
+            asked_ms: 0,
+            changed_ms: now,
+            statement: None,
+            follow_up: PaymentFollowUp::default(),
+            history: Vec::new(),
+        }
+    }
+
+    /// Adds a line to the history and returns it.
+    pub(crate) fn note(&mut self, text: impl Into<String>) -> &mut HistoryLine {
+        if self.history.len() >= HISTORY_LINES_MAX {
+            self.history.remove(HISTORY_LINES_MAX / 2);
+        }
+        let index = self.history.len();
+        self.history.push(HistoryLine { at_ms: now_ms(), text: text.into(), message: None, transfer: None });
+        &mut self.history[index]
+    }
+
+    /// Adds a line about a message to the history.
+    pub(crate) fn note_message(&mut self, text: impl Into<String>, hash: &str) {
+        self.note(text).message = Some(hash.to_owned());
+    }
+
+    pub(crate) fn money(&self) -> iso::Money {
+        iso::Money { minor: self.terms.amount, currency: self.terms.currency.clone() }
+    }
+
+    /// Returns the payment's effect on the settlement position.
+    pub(crate) fn position_change(&self) -> i128 {
+        if self.kind.is_outgoing() { -signed(self.terms.amount) } else { signed(self.terms.amount) }
+    }
+
+    pub(crate) fn settlement_date(&self) -> Option<Date> {
+        self.references.settlement_date.as_deref()?.parse().ok()
+    }
+
+    pub(crate) fn open_recall(&self) -> Option<&PaymentRecall> {
+        self.follow_up.recall.as_ref().filter(|recall| recall.status == RecallStatus::Open)
+    }
+
+    /// Returns this bank's return of the payment while its result is outstanding.
+    pub(crate) fn pending_return(&self) -> Option<PaymentId> {
+        let follow_up = &self.follow_up;
+        follow_up.returned_by.filter(|_| self.kind == PaymentKind::Incoming && follow_up.returned == 0)
+    }
+
+    /// Returns whether the money is in the suspense account and has not been returned.
+    pub(crate) fn is_in_suspense(&self) -> bool {
+        self.state.phase == PaymentPhase::Suspense && self.follow_up.returned == 0
+    }
+
+    /// Returns the status for staff and programs, which is coarser than the phase.
+    pub(crate) const fn status(&self) -> &'static str {
+        use PaymentPhase as P;
+        match self.state.phase {
+            P::Held => "held",
+            P::Sent => "sent",
+            P::Accepted => "accepted",
+            P::InDoubt | P::Covering | P::Restoring | P::Restored | P::Unconfirmed => "in_doubt",
+            P::Owed => "owed",
+            P::Settled => "settled",
+            P::Credited => "credited",
+            P::Suspense => "suspense",
+            P::Rejected | P::Withdrawn | P::Declined => "rejected",
+            P::Reserving
+            | P::Screening
+            | P::Posting
+            | P::Voiding
+            | P::PostingCover
+            | P::VoidingCover
+            | P::Releasing
+            | P::Booking
+            | P::Collecting
+            | P::Announcing
+            | P::Crediting
+            | P::Withdrawing
+            | P::Diverting
+            | P::Suspending
+            | P::Assigning
+            | P::Repaying => "processing",
+        }
+    }
+
+    /// Returns the payment as the API shows it.
+    pub(crate) fn to_json(&self) -> Value {
+        let line = |line: &HistoryLine| {
+            let at = timestamp(line.at_ms).to_string();
+            json!({"at": at, "text": line.text, "message": line.message, "transfer": line.transfer})
+        };
+        let (terms, follow_up) = (&self.terms, &self.follow_up);
+        let recall = follow_up.recall.as_ref().map(|recall| {
+            let PaymentRecall { id, reason, status, answer, answer_by, .. } = recall;
+            json!({"id": id, "reason": reason, "status": status, "answer": answer, "answer_by": answer_by})
+        });
+        json!({
+            "id": self.id, "kind": self.kind, "status": self.status(), "phase": self.state.phase,
+            "order_id": self.order_id, "transaction_id": self.references.transaction_id,
+            "end_to_end_id": terms.end_to_end_id, "amount": self.money().decimal(), "currency": terms.currency,
+            "debtor": terms.debtor, "creditor": terms.creditor,
+            "remittance": terms.remittance, "reference": terms.reference,
+            "account": self.account.to_string(), "loan": self.loan.map(|loan| loan.to_string()),
+            "reason": self.reason, "original": follow_up.original, "returned_by": follow_up.returned_by,
+            "recall": recall, "statement": self.statement, "created": timestamp(self.created_ms).to_string(),
+            "in_doubt_seconds": self.state.is_in_doubt().then(|| (now_ms() - self.sent_ms) / 1_000),
+            "history": self.history.iter().map(line).collect::<Vec<_>>(),
+        })
+    }
+}

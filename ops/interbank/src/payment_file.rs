@@ -1,0 +1,114 @@
+//! Turns a customer's credit transfer file (pain.001) into orders.
+//!
+//! An order's id is derived from the file's initiator and message id and from the item's position, so a file can
+//! be submitted again. `fen-payments` validates the file; this module reads the fields that only a payment to
+//! another bank needs.
+
+use crate::engine::OrderRequest;
+use crate::error::InterbankError;
+use crate::ids;
+use crate::payment::PaymentParty;
+use fen_book::batches::Acceptance;
+use fen_payments::iso::xml::{Token, Xml};
+use fen_payments::item::Format;
+use fen_payments::reason::FileError;
+use fen_payments::rules::Rules;
+use jiff::civil::Date;
+
+/// The orders of a file.
+#[derive(Debug)]
+pub(crate) struct OrderFile {
+    /// Identifies the file by its initiator and message id.
+    pub(crate) id: String,
+    pub(crate) orders: Vec<OrderRequest>,
+}
+
+fn file_error(error: &FileError) -> InterbankError {
+    InterbankError::invalid(&error.location, &error.message)
+}
+
+/// Reads a file. It is rejected as a whole if it is malformed, or if any of its items is for a day after `today`.
+pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankError> {
+    let rules = Rules::default();
+    let mut source = fen_payments::open::open(bytes, &rules).map_err(|error| file_error(&error))?;
+    let file = fen_payments::check::check(&mut *source, &mut |_| ()).map_err(|error| file_error(&error))?;
+    if !matches!(file.format, Format::CreditTransfer(_)) || file.head.acceptance != Acceptance::Items {
+        return Err(InterbankError::invalid("file", "expected a pain.001 file whose items are independent"));
+    }
+    let id =
+        ids::hash(format!("{}\0{}", file.head.initiator, file.head.message_id).as_bytes())[..32].to_owned();
+    let (mut orders, last_day) = read_items(bytes).map_err(|error| file_error(&error))?;
+    if last_day > today.to_string() {
+        return Err(InterbankError::invalid(
+            "file",
+            format!("it has payments for {last_day}; submit it on that day"),
+        ));
+    }
+    for (index, order) in orders.iter_mut().enumerate() {
+        order.id = Some(format!("file-{id}-{}", index + 1));
+    }
+    Ok(OrderFile { id, orders })
+}
+
+/// Returns the items, and the latest requested execution date.
+fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
+    let mut xml = Xml::new(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
+    let (mut path, mut orders, mut last_day) = (String::new(), Vec::new(), String::new());
+    let (mut debtor, mut order) = (PaymentParty::default(), OrderRequest::default());
+    loop {
+        match xml.next()? {
+            Token::Open => {
+                path.push('/');
+                path.push_str(xml.name().rsplit(':').next().unwrap_or_default());
+                if path.ends_with("/CdtTrfTxInf/Amt/InstdAmt") {
+                    order.currency = xml.attribute("Ccy").map(str::to_owned);
+                }
+                continue;
+            }
+            Token::End => return Ok((orders, last_day)),
+            Token::Close => {}
+        }
+        let text = xml.text().trim();
+        let field = path.strip_prefix("/Document/CstmrCdtTrfInitn/PmtInf").unwrap_or("outside");
+        match field {
+            "" => debtor = PaymentParty::default(),
+            "/CdtTrfTxInf" => {
+                orders.push(OrderRequest { debtor: debtor.clone(), ..std::mem::take(&mut order) })
+            }
+            "/ReqdExctnDt" | "/ReqdExctnDt/Dt" | "/ReqdExctnDt/DtTm" => {
+                last_day = last_day.max(text.get(.."2026-01-01".len()).unwrap_or_default().to_owned());
+            }
+            "/CdtTrfTxInf/PmtId/EndToEndId" => order.end_to_end_id = Some(text.to_owned()),
+            "/CdtTrfTxInf/Amt/InstdAmt" => order.amount = Some(text.to_owned()),
+            "/CdtTrfTxInf/RmtInf/Strd/CdtrRefInf/Ref" => order.reference = Some(text.to_owned()),
+            "/CdtTrfTxInf/RmtInf/Ustrd" => {
+                order.remittance =
+                    Some(order.remittance.take().map_or_else(String::new, |first| first + " ") + text);
+            }
+            _ => {
+                if let Some(field) = field.strip_prefix("/CdtTrfTxInf/Cdtr") {
+                    read_party(&mut order.creditor, field, text);
+                } else if let Some(field) = field.strip_prefix("/Dbtr") {
+                    read_party(&mut debtor, field, text);
+                }
+            }
+        }
+        path.truncate(path.rfind('/').unwrap_or_default());
+    }
+}
+
+/// Reads an element whose path continues `Dbtr` or `Cdtr`.
+fn read_party(party: &mut PaymentParty, field: &str, text: &str) {
+    match field {
+        "/Nm" => text.clone_into(&mut party.name),
+        "Acct/Id/IBAN" | "Acct/Id/Othr/Id" => text.clone_into(&mut party.account),
+        "Agt/FinInstnId/BIC" | "Agt/FinInstnId/BICFI" | "Agt/FinInstnId/ClrSysMmbId/MmbId"
+            if party.bank.is_empty() =>
+        {
+            text.clone_into(&mut party.bank);
+        }
+        "/PstlAdr/Ctry" => party.country = Some(text.to_owned()),
+        "/PstlAdr/AdrLine" => party.address.push(text.to_owned()),
+        _ => {}
+    }
+}

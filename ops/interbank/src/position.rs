@@ -1,0 +1,104 @@
+//! The limit of the settlement position.
+//!
+//! The program enforces the limit, not the ledger: a payment that the clearing house has settled must be posted
+//! whatever the position is. An order is admitted against a recent reading of the settlement account, less
+//! everything admitted that the reading may not include. The estimate is never too high, and an order is
+//! rejected only after a reading that is newer than the order.
+
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::ledger::{SchemeLedger, SettlementPosition};
+use crate::payment::signed;
+use crate::store::locked;
+use std::collections::HashMap;
+use std::sync::Mutex;
+use std::time::Instant;
+
+#[derive(Default)]
+struct Admissions {
+    reading: Option<(Instant, SettlementPosition)>,
+    /// The admitted payments whose reservation has no result yet, and their sum.
+    in_flight: HashMap<PaymentId, i128>,
+    in_flight_sum: i128,
+    /// The sum of all reservations that were made, and its value when the reading began.
+    reserved_sum: i128,
+    reserved_sum_read: i128,
+}
+
+/// Admits outgoing payments. See the module documentation.
+#[derive(Default)]
+pub(crate) struct PositionLimit {
+    admissions: Mutex<Admissions>,
+    is_reading: tokio::sync::Mutex<()>,
+}
+
+impl Admissions {
+    fn add(&mut self, id: PaymentId, amount: i128) {
+        if self.in_flight.insert(id, amount).is_none() {
+            self.in_flight_sum += amount;
+        }
+    }
+
+    fn try_add(&mut self, id: PaymentId, amount: i128, limit: i128) -> bool {
+        let Some((_, position)) = self.reading else { return false };
+        let unread = self.in_flight_sum + self.reserved_sum - self.reserved_sum_read;
+        let fits = (position.posted - position.reserved - unread).saturating_add(limit) >= amount;
+        if fits {
+            self.add(id, amount);
+        }
+        fits
+    }
+}
+
+impl PositionLimit {
+    /// Returns whether the payment fits within the limit, and if so counts it until [`Self::finish`].
+    pub(crate) async fn admit(
+        &self,
+        ledger: &SchemeLedger,
+        id: PaymentId,
+        amount: u128,
+        limit: u128,
+    ) -> Result<bool, InterbankError> {
+        let try_add = || locked(&self.admissions).try_add(id, signed(amount), signed(limit));
+        if try_add() {
+            return Ok(true);
+        }
+        Box::pin(self.read(ledger)).await?;
+        Ok(try_add())
+    }
+
+    /// Counts a payment that was admitted before a restart.
+    pub(crate) fn resume(&self, id: PaymentId, amount: u128) {
+        locked(&self.admissions).add(id, signed(amount));
+    }
+
+    /// Records the result of a payment's reservation.
+    pub(crate) fn finish(&self, id: PaymentId, is_reserved: bool) {
+        let mut admissions = locked(&self.admissions);
+        if let Some(amount) = admissions.in_flight.remove(&id) {
+            admissions.in_flight_sum -= amount;
+            admissions.reserved_sum += if is_reserved { amount } else { 0 };
+        }
+    }
+
+    /// Reads the settlement account. Concurrent callers share a reading that began after their call.
+    pub(crate) async fn read(&self, ledger: &SchemeLedger) -> Result<(), InterbankError> {
+        let called = Instant::now();
+        let _is_reading = self.is_reading.lock().await;
+        let (reading, reserved_sum) = {
+            let admissions = locked(&self.admissions);
+            (admissions.reading, admissions.reserved_sum)
+        };
+        if reading.is_none_or(|(began, _)| began <= called) {
+            let reading = (Instant::now(), ledger.position().await?);
+            let mut admissions = locked(&self.admissions);
+            (admissions.reading, admissions.reserved_sum_read) = (Some(reading), reserved_sum);
+        }
+        Ok(())
+    }
+
+    /// Returns the latest reading.
+    pub(crate) fn position(&self) -> SettlementPosition {
+        locked(&self.admissions).reading.map(|(_, position)| position).unwrap_or_default()
+    }
+}

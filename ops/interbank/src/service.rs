@@ -1,0 +1,159 @@
+//! Starts the service: waits until no other instance holds the state directory, resumes its work, and runs until
+//! a signal. Stopping is never graceful, because a kill at any point must be safe anyway.
+
+use crate::api::{ActiveServices, InterbankApi};
+use crate::cards::Cards;
+use crate::config::{InterbankConfig, PaymentRules, bank_key};
+use crate::engine::PaymentEngine;
+use crate::error::InterbankError;
+use crate::http::{self, TlsIdentity};
+use crate::ledger::SchemeLedger;
+use crate::screening::{ScreenedBank, Screening};
+use crate::store::{PaymentStore, StoreTable};
+use crate::transport::SchemeTransport;
+use fen_api::{Client, ClientOptions, ClientSecurity, Network, Token};
+use fen_book::LedgerCode;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+use tokio::runtime::Handle;
+use tokio::signal::unix::{SignalKind, signal};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
+
+fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
+    let token =
+        config.token.as_deref().map_or_else(Token::from_environment, |file| Token::in_file(file).map(Some));
+    let token = token.map_err(|error| InterbankError::invalid("token", error))?;
+    let security = config.certificates.as_deref().map(|directory| match &token {
+        Some(_) => ClientSecurity::for_token(directory, fen_net::NODES_NAME),
+        None => ClientSecurity::in_folder(directory, fen_net::NODES_NAME),
+    });
+    let security = security.transpose().map_err(|error| InterbankError::invalid("certificates", error))?;
+    let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
+    Client::bearing(token, &config.cluster, options)
+        .map_err(|error| InterbankError::invalid("cluster", error))
+}
+
+/// Runs the service until it is stopped or its state directory fails.
+pub(crate) async fn run(config: InterbankConfig) -> Result<(), InterbankError> {
+    let (mut terminated, mut interrupted) =
+        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    tokio::select! {
+        result = Box::pin(serve(config)) => result,
+        _signal = terminated.recv() => Ok(()),
+        _signal = interrupted.recv() => Ok(()),
+    }
+}
+
+async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
+    let (rules, transport) = (Arc::new(config.rules()?), SchemeTransport::new(&config.transport)?);
+    let client = connect(&config)?;
+    let network = Arc::new(Network::on(Handle::current(), client.clone()));
+    let cards = config.cards.as_ref().map(|cards| Cards::open(cards, network.clone())).transpose();
+    let cards = cards.map_err(|error| InterbankError::invalid("cards", error))?;
+    let api = Arc::new(InterbankApi { users: config.user.clone(), active: OnceLock::new() });
+    let tls = config
+        .tls
+        .as_ref()
+        .map(|tls| http::acceptor(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None));
+    http::serve(config.listen, tls.transpose()?, api.clone().router()).await?;
+
+    let store = wait_for_store(&config).await?;
+    check_settings(&store, &rules).await?;
+    let ledger =
+        SchemeLedger { client, currency: LedgerCode::new(rules.currency.number()), accounts: rules.accounts };
+    while let Err(error) = ledger.prepare().await {
+        if !matches!(error, InterbankError::Unavailable(_)) {
+            return Err(error);
+        }
+        tracing::warn!(%error, "waiting for the ledger");
+        tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
+    }
+    let screening = start_screening(&config, &rules, network).await?;
+    let (engine, outbox) = PaymentEngine::start(rules, store, ledger, screening).await?;
+    transport.start(engine.clone(), outbox).await?;
+    tokio::spawn(engine.clone().run_timers());
+    tokio::spawn(engine.clone().follow_position());
+    api.active.get_or_init(|| Arc::new(ActiveServices { engine: engine.clone(), cards }));
+    tracing::info!(scheme = engine.rules.profile.name, listen = %config.listen, "ready");
+    loop {
+        if let Some(failure) = engine.store.failure() {
+            return Err(InterbankError::unavailable(config.state.display(), failure));
+        }
+        tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
+    }
+}
+
+async fn wait_for_store(config: &InterbankConfig) -> Result<PaymentStore, InterbankError> {
+    let open = || {
+        PaymentStore::open(&config.state)
+            .map_err(|error| InterbankError::unavailable(config.state.display(), error))
+    };
+    if let Some(store) = open()? {
+        return Ok(store);
+    }
+    tracing::info!("standby: another instance holds the state directory; this one takes over when it stops");
+    loop {
+        tokio::time::sleep(STANDBY_POLL_INTERVAL).await;
+        if let Some(store) = open()? {
+            return Ok(store);
+        }
+    }
+}
+
+/// Checks that the settings on which stored payments depend are those of the first start.
+async fn check_settings(store: &PaymentStore, rules: &PaymentRules) -> Result<(), InterbankError> {
+    let (bank, clearing_house, accounts) =
+        (bank_key(&rules.bank), bank_key(&rules.clearing_house), rules.accounts);
+    let settings = format!(
+        "bank {bank}, clearing house {clearing_house}, {}, accounts {}, {} and {}",
+        rules.profile.currency, accounts.settlement, accounts.in_doubt, accounts.suspense
+    );
+    match store.get(StoreTable::Settings, b"scheme")? {
+        Some(first) if first == settings.as_bytes() => Ok(()),
+        Some(first) => Err(InterbankError::invalid(
+            "state",
+            format!("it belongs to {}", String::from_utf8_lossy(&first)),
+        )),
+        None => {
+            store.commit(vec![StoreTable::Settings.put(b"scheme", settings.into_bytes())]).durable().await
+        }
+    }
+}
+
+async fn start_screening(
+    config: &InterbankConfig,
+    rules: &Arc<PaymentRules>,
+    network: Arc<Network>,
+) -> Result<Option<Arc<Screening>>, InterbankError> {
+    let Some(settings) = config.screening.clone() else {
+        tracing::warn!("payments are not screened: the configuration has no table [screening]");
+        return Ok(None);
+    };
+    let (directory, rules) = (config.state.join("screening"), rules.clone());
+    let bank = ScreenedBank {
+        ledger: network.clone(),
+        customers: network,
+        registry: [rules.accounts.in_doubt, rules.accounts.suspense],
+        account_of: Box::new(move |number| rules.account(number)),
+    };
+    let opened = tokio::task::spawn_blocking(move || Screening::open(&settings, &directory, bank)).await;
+    let opened = opened.map_err(|error| InterbankError::unavailable("screening", error))?;
+    let screening = Arc::new(opened.map_err(|error| InterbankError::unavailable("screening", error))?);
+    let background = screening.clone();
+    std::thread::Builder::new().spawn(move || {
+        let mut last_error = None;
+        loop {
+            let error = background.tick().err().map(|error| error.to_string());
+            if let Some(error) = error.as_ref().filter(|_| error != last_error) {
+                tracing::warn!(error, "screening");
+            }
+            last_error = error;
+            std::thread::sleep(HOUSEKEEPING_INTERVAL);
+        }
+    })?;
+    Ok(Some(screening))
+}

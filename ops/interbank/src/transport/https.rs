@@ -1,0 +1,104 @@
+//! One message a `POST`, with client certificates in both directions. A 2xx response means only that the message
+//! is stored; every answer is a message of its own.
+
+use crate::engine::{OutboundMessage, PaymentEngine};
+use crate::error::InterbankError;
+use crate::http::{self, HttpClient, TlsIdentity};
+use axum::Router;
+use axum::body::Body;
+use axum::routing::post;
+use http_body_util::{BodyExt as _, Full};
+use hyper::header::CONTENT_TYPE;
+use hyper::{Request, StatusCode, Uri};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio_rustls::TlsAcceptor;
+
+/// The maximum number of requests in flight to the clearing house.
+const REQUESTS_MAX: usize = 64;
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(2);
+/// The statuses by which the clearing house rejects the message itself, so that a retry cannot succeed.
+const FINAL_STATUSES: [u16; 4] = [400, 409, 413, 422];
+
+/// See the module documentation.
+pub(crate) struct HttpsTransport {
+    url: Uri,
+    client: HttpClient,
+    listen: SocketAddr,
+    acceptor: TlsAcceptor,
+}
+
+impl HttpsTransport {
+    pub(super) fn new(
+        url: &str,
+        listen: SocketAddr,
+        ca: &Path,
+        identity: TlsIdentity<'_>,
+    ) -> Result<Self, InterbankError> {
+        let url = url.parse().ok().filter(|url: &Uri| url.scheme_str() == Some("https"));
+        let url = url.ok_or_else(|| InterbankError::invalid("transport.url", "expected an https URL"))?;
+        let client = HttpClient::new(Some(ca), Some(identity))?;
+        Ok(Self { url, client, listen, acceptor: http::acceptor(identity, Some(ca))? })
+    }
+
+    pub(super) async fn start(
+        self,
+        engine: Arc<PaymentEngine>,
+        mut messages: UnboundedReceiver<OutboundMessage>,
+    ) -> Result<(), InterbankError> {
+        let receiver = engine.clone();
+        let router = Router::new().route("/messages", post(move |body: Body| receive(receiver, body)));
+        http::serve(self.listen, Some(self.acceptor.clone()), router).await?;
+        let (transport, permits) = (Arc::new(self), Arc::new(Semaphore::new(REQUESTS_MAX)));
+        tokio::spawn(async move {
+            while let Some(message) = messages.recv().await {
+                let (transport, engine) = (transport.clone(), engine.clone());
+                let permit = permits.clone().acquire_owned().await;
+                tokio::spawn(async move {
+                    let mut delay = RETRY_DELAY_MIN;
+                    while let Err(error) = transport.deliver(&message).await {
+                        engine.delivery_failed(&format!("{}: {error}", transport.url));
+                        tokio::time::sleep(delay).await;
+                        delay = RETRY_DELAY_MAX.min(delay * 2);
+                    }
+                    engine.delivered(&message);
+                    drop(permit);
+                });
+            }
+        });
+        Ok(())
+    }
+
+    async fn deliver(&self, message: &OutboundMessage) -> Result<(), String> {
+        let request = Request::post(self.url.clone()).header(CONTENT_TYPE, "application/xml");
+        let request = request.body(Full::new(message.bytes.clone())).map_err(|error| error.to_string())?;
+        let (status, _) = self.client.send(request, REQUEST_TIMEOUT).await?;
+        if FINAL_STATUSES.contains(&status) {
+            // The payment is unaffected: it waits for the response to a status request.
+            tracing::warn!(hash = message.hash, status, "the clearing house rejected a message");
+        } else if !(200..300).contains(&status) {
+            return Err(format!("the response has the status {status}"));
+        }
+        Ok(())
+    }
+}
+
+async fn receive(engine: Arc<PaymentEngine>, mut body: Body) -> StatusCode {
+    let (bytes_max, mut bytes) =
+        (engine.rules.profile.limits.message_bytes_max.saturating_add(1), Vec::new());
+    while let Some(frame) = body.frame().await {
+        let Ok(frame) = frame else { return StatusCode::BAD_REQUEST };
+        // The rest of an oversized message is read and dropped, so that the sender gets the response.
+        bytes.extend(frame.data_ref().into_iter().flatten().take(bytes_max - bytes.len()));
+    }
+    match engine.receive(bytes.into()).await.durable().await {
+        Ok(()) => StatusCode::ACCEPTED,
+        Err(_) => StatusCode::SERVICE_UNAVAILABLE,
+    }
+}

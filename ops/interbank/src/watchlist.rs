@@ -1,0 +1,114 @@
+//! The payments that still need something: their timers, and the work lists of staff.
+
+use crate::ids::PaymentId;
+use crate::machine::PaymentPhase;
+use crate::payment::PaymentRecord;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A list of payments for staff.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum WorkList {
+    InDoubt,
+    Held,
+    Suspense,
+    Recalls,
+    Owed,
+    Open,
+}
+
+impl WorkList {
+    /// Each list with its name in the API and its heading.
+    pub(crate) const ALL: [(Self, &'static str, &'static str); 6] = [
+        (Self::InDoubt, "in_doubt", "In doubt"),
+        (Self::Held, "held", "Held"),
+        (Self::Suspense, "suspense", "In suspense"),
+        (Self::Recalls, "recalls", "Open recalls"),
+        (Self::Owed, "owed", "Owed by the payer"),
+        (Self::Open, "open", "In progress"),
+    ];
+
+    fn contains(self, payment: &PaymentRecord) -> bool {
+        match self {
+            Self::InDoubt => payment.state.is_in_doubt(),
+            Self::Held => payment.state.phase == PaymentPhase::Held,
+            Self::Suspense => payment.is_in_suspense(),
+            Self::Recalls => payment.open_recall().is_some(),
+            Self::Owed => payment.state.phase == PaymentPhase::Owed,
+            Self::Open => !payment.state.is_final() || payment.pending_return().is_some(),
+        }
+    }
+
+    /// Returns whether a payment is on any list. Only such a payment can have a timer.
+    pub(crate) fn any_contains(payment: &PaymentRecord) -> bool {
+        Self::ALL.iter().any(|(list, ..)| list.contains(payment))
+    }
+}
+
+struct WatchedPayment {
+    is_listed: [bool; WorkList::ALL.len()],
+    sent_ms: i64,
+    due_ms: Option<i64>,
+    /// Why the payment's action keeps failing, and since when.
+    problem: Option<(String, i64)>,
+}
+
+/// See the module documentation.
+#[derive(Default)]
+pub(crate) struct Watchlist {
+    payments: BTreeMap<PaymentId, WatchedPayment>,
+    timers: BTreeSet<(i64, PaymentId)>,
+}
+
+impl Watchlist {
+    pub(crate) fn contains(&self, id: PaymentId) -> bool {
+        self.payments.contains_key(&id)
+    }
+
+    /// Records a payment's lists and its next timer.
+    pub(crate) fn update(&mut self, payment: &PaymentRecord, due_ms: Option<i64>) {
+        self.schedule(payment.id, None);
+        if WorkList::any_contains(payment) {
+            let is_listed = WorkList::ALL.map(|(list, ..)| list.contains(payment));
+            let watched = WatchedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem: None };
+            self.payments.insert(payment.id, watched);
+            self.schedule(payment.id, due_ms);
+        } else {
+            self.payments.remove(&payment.id);
+        }
+    }
+
+    /// Replaces a payment's timer.
+    pub(crate) fn schedule(&mut self, id: PaymentId, due_ms: Option<i64>) {
+        let Some(watched) = self.payments.get_mut(&id) else { return };
+        if let Some(old) = std::mem::replace(&mut watched.due_ms, due_ms) {
+            self.timers.remove(&(old, id));
+        }
+        self.timers.extend(due_ms.map(|due_ms| (due_ms, id)));
+    }
+
+    /// Records a failure and schedules a retry, whose delay grows with the duration of the failure.
+    pub(crate) fn fail(&mut self, id: PaymentId, problem: String, now_ms: i64) {
+        let Some(watched) = self.payments.get_mut(&id) else { return };
+        let since_ms = watched.problem.as_ref().map_or(now_ms, |(_, since_ms)| *since_ms);
+        watched.problem = Some((problem, since_ms));
+        self.schedule(id, Some(now_ms + ((now_ms - since_ms) / 4).clamp(200, 30_000)));
+    }
+
+    /// Removes the earliest timer if it is due.
+    pub(crate) fn pop_due(&mut self, now_ms: i64) -> Option<PaymentId> {
+        let (_, id) = self.timers.first().copied().filter(|(due_ms, _)| *due_ms <= now_ms)?;
+        self.schedule(id, None);
+        Some(id)
+    }
+
+    /// Returns the payments on a list in the order of their ids, each with the time when it was sent.
+    pub(crate) fn list(&self, list: WorkList) -> impl Iterator<Item = (PaymentId, i64)> {
+        let listed = self.payments.iter().filter(move |(_, watched)| watched.is_listed[list as usize]);
+        listed.map(|(id, watched)| (*id, watched.sent_ms))
+    }
+
+    /// Returns the payments whose action keeps failing, each with the error.
+    pub(crate) fn problems(&self) -> impl Iterator<Item = (PaymentId, &str)> {
+        self.payments.iter().filter_map(|(id, watched)| Some((*id, watched.problem.as_ref()?.0.as_str())))
+    }
+}
