@@ -12,6 +12,7 @@
 
 mod checkpoint_writer;
 pub(crate) mod followed;
+mod free_memory;
 mod sealer;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -20,7 +21,7 @@ use super::meta::write_meta;
 use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
-use crate::shard::books::{ClockSlew, ShardLedger};
+use crate::shard::books::{ClockSlew, ShardLedger, split_command};
 use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
@@ -131,6 +132,14 @@ impl ShardMachine {
     ) -> io::Result<Self> {
         let journal = Arc::new(shard_folder.journal()?);
         Self::open_on(number, behaviour_max, executor, (shard_folder, journal), disk_space)
+            .inspect(Self::release_unserved_memory)
+    }
+
+    /// Releases the memory that compressing the other shard's customers has freed, if the shard was split.
+    fn release_unserved_memory(&self) {
+        if self.books.slot_ownership().is_some() {
+            free_memory::release(&self.executor);
+        }
     }
 
     fn open_on(
@@ -270,6 +279,9 @@ impl ShardMachine {
         let body = &mut self.aligned.as_mut_bytes()[..bytes];
         body.copy_from_slice(&command.body);
         let response = self.books.apply(timestamp, command.kind, body)?;
+        if [split_command::kind::TAKE_OVER, split_command::kind::RESUME].contains(&command.kind) {
+            self.release_unserved_memory();
+        }
         for chunk in self.books.shard_mut().take_full_chunks() {
             self.sealer.seal(chunk)?;
         }
@@ -653,6 +665,7 @@ impl StateMachine for ShardMachine {
             opened.with_witness(witness).with_repairer(repairer).with_log_time(self.log_time.clone());
         *self = opened.with_failures(failures);
         (self.next_expiry, self.board) = (expiry, board);
+        self.release_unserved_memory();
         self.publish();
         if self.meta != state_snapshot.meta {
             return Err(io::Error::other(
