@@ -3,6 +3,7 @@
 //!
 //! With certificates, connections use mutual TLS. Without them, the listener binds to loopback only.
 
+mod backlog_gate;
 mod client_limits;
 mod connections;
 mod cross_site;
@@ -22,6 +23,7 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
+use backlog_gate::BacklogGate;
 use client_limits::ClientLimiter;
 use connections::{ClientListener, ClientTimeouts};
 use cross_site::HostNames;
@@ -93,6 +95,7 @@ impl GatewayListener {
         let services = services.fallback(rest::not_found);
         let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admission::admit));
         let shedder = Arc::new(load_shedding::LoadShedder::new());
+        let gate = Some(Arc::new(BacklogGate::new(gateway.context(), shedder.clone())));
         let services = services.layer(middleware::from_fn_with_state(shedder, load_shedding::shed));
         let services = services.layer(middleware::map_response(add_default_code));
         let console_routes =
@@ -105,8 +108,14 @@ impl GatewayListener {
         let origin_check = middleware::from_fn_with_state(names.clone(), cross_site::check);
         let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));
         let (limiter, timeouts) = (ClientLimiter::new(&config.clients), ClientTimeouts::default());
-        let acceptor =
-            ClientListener { listener, acceptor: tls_acceptor, router, timeouts, limits: limiter.clone() };
+        let acceptor = ClientListener {
+            listener,
+            acceptor: tls_acceptor,
+            router,
+            gate,
+            timeouts,
+            limits: limiter.clone(),
+        };
         let retained_limiter = limiter.clone();
         let mut tasks = vec![tokio::spawn(acceptor.serve(shutdown.clone()))];
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
@@ -118,6 +127,7 @@ impl GatewayListener {
                 listener,
                 acceptor: None,
                 router: console_routes.for_browsers(),
+                gate: None,
                 timeouts,
                 limits: limiter,
             };

@@ -6,7 +6,8 @@
 //! one takes longer, calls wait for a permit, and those that wait too long are rejected unexecuted.
 //!
 //! A permit is not held while a call waits for its shard, so an unavailable shard does not delay the others.
-//! A shard that is slower than its clients rejects commands itself, when its queue is full.
+//! A shard that is slower than its clients rejects commands itself, when its queue is full. `backlog_gate.rs` rejects
+//! most of those earlier.
 //!
 //! Status, health, metrics and operator calls are never shed.
 
@@ -57,6 +58,11 @@ impl LoadShedder {
         Self { in_flight: AtomicUsize::new(0), permits: Semaphore::new(PERMITS) }
     }
 
+    /// Returns whether so many calls are in flight that new ones need a permit.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.in_flight.load(Ordering::Relaxed) >= UNGATED_CALLS_MAX
+    }
+
     /// Waits until a call may start. Returns `None` if it must be rejected.
     async fn admit(&self) -> Option<InFlight<'_>> {
         let earlier_calls = self.in_flight.fetch_add(1, Ordering::Relaxed);
@@ -95,7 +101,8 @@ pub(super) async fn shed(State(shedder): State<Arc<LoadShedder>>, request: Reque
     next.run(request).await
 }
 
-async fn reject(request: Request) -> Response {
+/// Rejects a call with the code `overloaded`.
+pub(super) async fn reject(request: Request) -> Response {
     metrics::counter!("fen_calls_shed_total").increment(1);
     let content_type = request.headers().get(header::CONTENT_TYPE);
     let is_grpc = content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"));

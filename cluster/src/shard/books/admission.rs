@@ -35,6 +35,12 @@ impl ShardLedger {
     }
 }
 
+/// Returns whether an account that all shards share pays a customer of another shard. Only the recovery of a lost shard
+/// builds such a transfer, with a suspense account in the payer's place.
+fn is_paid_from_suspense(event: &Transfer) -> bool {
+    home(event.debit_account_id) == Home::Everywhere && steps::unmark_cross_shard(event).is_some()
+}
+
 impl SlotGuard<'_> {
     fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, String> {
         Ok(match number {
@@ -48,9 +54,12 @@ impl SlotGuard<'_> {
             book::SET_LIMITS => steps::read::<LimitChange>(body)?
                 .iter()
                 .all(|change| self.slot_ownership.accepts_writes(change.account_id)),
-            book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES | kind::OUT => {
+            book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
                 steps::read::<Transfer>(body)?.iter().all(|event| self.admits_transfer(event))
             }
+            kind::OUT => steps::read::<Transfer>(body)?
+                .iter()
+                .all(|event| self.admits_transfer(event) || is_paid_from_suspense(event)),
             book::END_CHAINS => {
                 steps::read::<ChainEnd>(body)?.iter().all(|end| self.owns_chain(end.pending_id))
             }

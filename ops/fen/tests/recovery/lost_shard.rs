@@ -165,6 +165,9 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
     let recover = "cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss";
     assert!(bank.rejected(recover).contains("--suspense"));
     assert!(bank.rejected(&format!("{recover} --suspense {payee}")).contains("is not on shard 2"));
+    // A shard that took part in a split must also accept an account that all shards share.
+    let report = bank.run(&format!("cluster recover-shard backup node-4.toml --shard 2 --suspense {CASH}"));
+    assert!(stderr(&report).contains("nothing was changed"), "{}", stderr(&report));
     let recovered = bank.succeed(&format!("{recover} --suspense {suspense}"));
     let suspended = recovered["suspended"].as_array().unwrap();
     assert_eq!(

@@ -184,6 +184,10 @@ impl TwoSiteRun {
             self.sites[0].start(index).await;
         }
         self.restart_first_site(&takeover.feed, &missing).await?;
+        // A site that its archive cannot fence is still stopped, but the real records are on its disks.
+        for index in 0..NODES {
+            self.sites[0].start(index).await;
+        }
         self.supervise_for(Duration::from_secs(3)).await;
         check_prefix(&recovered, &books_of(&self.sites[0]).await)
     }

@@ -1,0 +1,147 @@
+//! Rejects payments on arrival while every shard that the node leads has a long queue.
+//!
+//! A shard rejects a command when its queue is full, but by then the call has been routed, authenticated and decoded,
+//! which costs nearly as much as executing it. At three times its capacity, a node would spend its CPU on rejections.
+//! This gate runs before the router, so it cannot know a call's shard. It therefore closes only if the node has no shard
+//! with spare capacity, and ignores a shard that is stalled: calls for the other shards must still get through.
+
+use super::load_shedding::{self, LoadShedder};
+use crate::node::NodeContext;
+use axum::extract::Request;
+use axum::http::Method;
+use axum::response::Response;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A queue is long from this size, which includes the four entry batches in flight, or from this many commands. Both are
+/// below the shard's own limits, and leave it enough work to stay busy.
+const LONG_QUEUE_KIB: u64 = 8 << 10;
+const LONG_QUEUE_COMMANDS: u64 = 896;
+/// How long a sample of the queues is used.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
+/// A shard that has applied nothing for this long is stalled.
+const STALL_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Returns the name of a payment call in the metrics, or `None` for any other call.
+fn payment_call(method: &Method, path: &str) -> Option<&'static str> {
+    let call = match path {
+        "/fen.v1.Ledger/Submit" => "Submit",
+        "/fen.v1.Ledger/CreateTransfers" => "CreateTransfers",
+        "/fen.v1.Ledger/CreateTransfersWithBalances" => "CreateTransfersWithBalances",
+        "/v1/transfers" => "/v1/transfers",
+        "/v1/records/transfers" => "/v1/records/transfers",
+        _other => return None,
+    };
+    (*method == Method::POST).then_some(call)
+}
+
+/// The state of a shard that this node leads.
+#[derive(Clone, Copy)]
+struct LedShard {
+    group: u32,
+    applied: u64,
+    has_long_queue: bool,
+}
+
+/// The latest sample of the queues.
+#[derive(Default)]
+struct BacklogSample {
+    taken_at: Option<Instant>,
+    is_backlogged: bool,
+    /// Each shard's applied index, and when it was first seen.
+    progress: BTreeMap<u32, (u64, Instant)>,
+}
+
+impl BacklogSample {
+    fn update(&mut self, shards: &[LedShard], now: Instant) {
+        let seen = |shard: &LedShard| {
+            let earlier = self.progress.get(&shard.group).filter(|(applied, _)| *applied == shard.applied);
+            (shard.group, earlier.copied().unwrap_or((shard.applied, now)))
+        };
+        self.progress = shards.iter().map(seen).collect();
+        let is_progressing =
+            self.progress.values().any(|(_, since)| now.duration_since(*since) < STALL_TIMEOUT);
+        self.is_backlogged = is_progressing && shards.iter().all(|shard| shard.has_long_queue);
+        self.taken_at = Some(now);
+    }
+}
+
+/// See the module documentation.
+pub(super) struct BacklogGate {
+    context: Arc<NodeContext>,
+    shedder: Arc<LoadShedder>,
+    sample: Mutex<BacklogSample>,
+}
+
+impl BacklogGate {
+    pub(super) fn new(context: Arc<NodeContext>, shedder: Arc<LoadShedder>) -> Self {
+        Self { context, shedder, sample: Mutex::default() }
+    }
+
+    /// Returns the call's name if it must be rejected.
+    pub(super) fn blocked_call(&self, method: &Method, path: &str) -> Option<&'static str> {
+        payment_call(method, path).filter(|_| self.shedder.is_crowded() && self.is_backlogged())
+    }
+
+    fn is_backlogged(&self) -> bool {
+        let (mut sample, now) = (self.sample.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
+        if sample.taken_at.is_none_or(|at| now.duration_since(at) >= SAMPLE_INTERVAL) {
+            sample.update(&self.led_shards(), now);
+        }
+        sample.is_backlogged
+    }
+
+    fn led_shards(&self) -> Vec<LedShard> {
+        let mut shards = Vec::new();
+        for proposer in self.context.router.proposers() {
+            let status = proposer.group().status();
+            if status.is_leader {
+                shards.push(LedShard {
+                    group: proposer.group().id().0,
+                    applied: status.applied.map_or(0, |position| position.index),
+                    has_long_queue: proposer.waiting_kib() >= LONG_QUEUE_KIB
+                        || proposer.waiting_commands() >= LONG_QUEUE_COMMANDS,
+                });
+            }
+        }
+        shards
+    }
+}
+
+/// Rejects a call that the gate has blocked.
+pub(super) async fn reject(call: &'static str, request: Request) -> Response {
+    metrics::counter!("fen_calls_total", "call" => call, "outcome" => "busy").increment(1);
+    load_shedding::reject(request).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gate_closes_only_while_all_led_shards_are_backlogged_and_one_progresses() {
+        let (mut sample, start) = (BacklogSample::default(), Instant::now());
+        let mut is_closed = |seconds: u64, shards: &[(u32, u64, bool)]| {
+            let shards: Vec<LedShard> = shards
+                .iter()
+                .map(|&(group, applied, has_long_queue)| LedShard { group, applied, has_long_queue })
+                .collect();
+            sample.update(&shards, start + Duration::from_secs(seconds));
+            sample.is_backlogged
+        };
+        assert!(!is_closed(0, &[]), "a node that only forwards calls");
+        assert!(!is_closed(1, &[(1, 10, true), (2, 10, false)]), "a shard has spare capacity");
+        assert!(is_closed(2, &[(1, 11, true), (2, 10, true)]));
+        assert!(!is_closed(3, &[(1, 11, true), (2, 10, true)]), "both shards are stalled");
+        assert!(is_closed(4, &[(1, 12, true)]));
+    }
+
+    #[test]
+    fn only_payments_are_blocked() {
+        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/Submit"), Some("Submit"));
+        assert_eq!(payment_call(&Method::GET, "/v1/transfers"), None);
+        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/LookupAccounts"), None);
+    }
+}
