@@ -139,6 +139,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the log was truncated before it was archived; take a backup now"
           runbook: ops/runbooks/FenArchiveGap.md
+      - alert: FenPaymentInDoubt
+        expr: fen_interbank_oldest_in_doubt_seconds > 30
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }}: a payment sent {{ $value }} s ago has no result from the clearing house"
+          runbook: ops/runbooks/FenPaymentInDoubt.md
       - alert: FenRelayBehind
         expr: max by (target) (fen_relay_lag_seconds) > 300
         for: 1m

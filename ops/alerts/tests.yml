@@ -192,6 +192,22 @@ tests:
               summary: "shop did not accept 8 events; they are dead-lettered until replayed"
               runbook: ops/runbooks/FenRelaySetAside.md
 
+  - name: a short doubt ends by itself, and a later one lasts
+    interval: 1m
+    input_series:
+      - series: fen_interbank_oldest_in_doubt_seconds{instance="sepa"}
+        values: 0 40 0 50 110 170
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: FenPaymentInDoubt
+      - eval_time: 5m
+        alertname: FenPaymentInDoubt
+        exp_alerts:
+          - exp_labels: { severity: page, instance: sepa }
+            exp_annotations:
+              summary: "sepa: a payment sent 170 s ago has no result from the clearing house"
+              runbook: ops/runbooks/FenPaymentInDoubt.md
+
   - name: a standby has stopped following
     interval: 30s
     input_series:

@@ -86,6 +86,7 @@ mod huge_pages;
 mod i18n;
 mod ids;
 mod import;
+mod interbank;
 mod interest;
 mod interest_breakdown;
 mod lines;
@@ -183,6 +184,7 @@ enum Command {
     Gl(gl::Arguments),
     Hold(rule::Hold),
     Import(import::Arguments),
+    Interbank(interbank::InterbankArguments),
     Interest(interest::Arguments),
     Loan(loan::Arguments),
     Manual(manual::Manual),
@@ -325,6 +327,7 @@ fn run(fen: &Fen) -> Result<Exit, Failure> {
         Command::Gl(arguments) => gl::run(arguments, fen.json),
         Command::Hold(arguments) => rule::hold(arguments, fen.json),
         Command::Import(arguments) => import::run(arguments, fen.json),
+        Command::Interbank(_) => interbank::run(),
         Command::Interest(arguments) => interest::run(arguments),
         Command::Product(arguments) => product::run(arguments, fen.json),
         Command::Proof(arguments) => proof::run(arguments, fen.json),

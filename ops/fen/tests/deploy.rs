@@ -52,6 +52,7 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
         "raft/src/state_machine.rs",
         "raft/src/log_writer.rs",
         "net/src/listener.rs",
+        "../ops/interbank/src/api/metrics.rs",
         "../ops/relay/src/status.rs",
     ]
     .iter()

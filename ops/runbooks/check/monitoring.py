@@ -60,7 +60,7 @@ class Prometheus:
         (self.folder / "fen.yml").write_text(with_short_durations(RULES.read_text()))
         jobs = [
             {"job_name": job, "file_sd_configs": [{"files": [f"{self.folder}/{job}.json"], "refresh_interval": "1s"}]}
-            for job in ("fen", "fen-relay")
+            for job in ("fen", "fen-interbank", "fen-relay")
         ]
         times = {"scrape_interval": f"{SCRAPE_SECONDS}s", "scrape_timeout": f"{SCRAPE_SECONDS}s", "evaluation_interval": "1s"}
         # JSON is valid YAML.

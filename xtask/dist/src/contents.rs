@@ -26,6 +26,7 @@ const COPIED_FILES: &[(&str, &str)] = &[
     ("ops/deploy/fen.service", "usr/lib/systemd/system/fen.service"),
     ("ops/deploy/fen-backup.service", "usr/lib/systemd/system/fen-backup.service"),
     ("ops/deploy/fen-backup.timer", "usr/lib/systemd/system/fen-backup.timer"),
+    ("ops/deploy/fen-interbank.service", "usr/lib/systemd/system/fen-interbank.service"),
     ("ops/deploy/fen-relay.service", "usr/lib/systemd/system/fen-relay.service"),
     ("ops/deploy/backup.conf", "usr/share/doc/fen/examples/backup.conf"),
     ("ops/deploy/package/sysusers.conf", "usr/lib/sysusers.d/fen.conf"),
@@ -39,6 +40,7 @@ const COPIED_DIRECTORIES: &[(&str, &str)] = &[
     ("ops/examples/decisions/berka", "usr/share/doc/fen/examples/decisions/berka"),
     ("ops/examples/decisions/shared", "usr/share/doc/fen/examples/decisions/shared"),
     ("ops/examples/products", "usr/share/doc/fen/examples/products"),
+    ("ops/interbank/profiles", "usr/share/doc/fen/examples/schemes"),
     ("ops/alerts", "usr/share/doc/fen/alerts"),
     ("ops/dashboards", "usr/share/doc/fen/dashboards"),
     ("ops/runbooks", "usr/share/doc/fen/runbooks"),
@@ -82,8 +84,11 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
         mode: EXECUTABLE_MODE,
         bytes: read(&release.program)?,
     }];
-    let relay = read(&release.relay).map_err(|error| format!("{error}: build the package fen-relay too"))?;
-    files.push(PackageFile { path: "usr/bin/fen-relay".into(), mode: EXECUTABLE_MODE, bytes: relay });
+    for name in ["fen-interbank", "fen-relay"] {
+        let bytes = read(&release.program.with_file_name(name));
+        let bytes = bytes.map_err(|error| format!("{error}: build the package {name} too"))?;
+        files.push(PackageFile { path: format!("usr/bin/{name}"), mode: EXECUTABLE_MODE, bytes });
+    }
     let backup = read(&sources.join("ops/deploy/package/backup"))?;
     files.push(PackageFile { path: "usr/lib/fen/backup".into(), mode: EXECUTABLE_MODE, bytes: backup });
     for (from, to) in COPIED_FILES {

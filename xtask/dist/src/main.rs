@@ -1,4 +1,4 @@
-//! `cargo xtask dist`: packages `fen` and `fen-relay` as a tarball, a Debian package and an OCI image, and
+//! `cargo xtask dist`: packages `fen`, `fen-interbank` and `fen-relay` as a tarball, a Debian package and an OCI image, and
 //! smoke-tests each.
 //!
 //! All three contain the same files ([`contents`]) and differ only in packaging. The archives contain no
@@ -22,8 +22,6 @@ type PackageError = Box<dyn Error>;
 struct Release {
     /// The binary.
     program: PathBuf,
-    /// The `fen-relay` binary in the same directory.
-    relay: PathBuf,
     /// The version, as printed by `fen --version`.
     version: String,
     /// The CPU architecture, as named by Rust and `uname`.
@@ -44,12 +42,7 @@ fn pack(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
     let version_output = String::from_utf8(run_fen(program, &["--version"])?)?;
     let version =
         version_output.split_whitespace().nth(1).ok_or("fen --version names no version")?.to_owned();
-    let release = Release {
-        program: program.to_owned(),
-        relay: program.with_file_name("fen-relay"),
-        version,
-        machine: std::env::consts::ARCH,
-    };
+    let release = Release { program: program.to_owned(), version, machine: std::env::consts::ARCH };
     std::fs::create_dir_all(out)?;
     let files = contents::files(&release)?;
     let packages = [
@@ -62,7 +55,7 @@ fn pack(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
 
 const USAGE: &str = "usage: fen-dist PROGRAM FOLDER [--try]
 
-Packages the binary PROGRAM and the fen-relay next to it into FOLDER. With --try, each package is installed in an isolated location and smoke-tested. This
+Packages the binary PROGRAM and the fen-interbank and fen-relay next to it into FOLDER. With --try, each package is installed in an isolated location and smoke-tested. This
 requires root privileges, changes nothing outside that location, and is skipped without them.";
 
 fn main() -> ExitCode {

@@ -56,11 +56,14 @@ fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> 
         .into());
     }
     call(&["verify", "--data", data_directory], "")?;
-    // `fen` prints the relay's help itself, so only an error from the relay shows that it starts.
-    let relay = Command::new(fen[0]).args(&fen[1..]).args(["relay", "--config", "missing.toml"]).output()?;
-    let stderr = String::from_utf8_lossy(&relay.stderr);
-    if !stderr.contains("fen relay: missing.toml") {
-        return Err(format!("fen-relay does not start: {stderr}").into());
+    // `fen` prints their help itself, so only an error from these programs shows that they start.
+    for name in ["interbank", "relay"] {
+        let output =
+            Command::new(fen[0]).args(&fen[1..]).args([name, "--config", "missing.toml"]).output()?;
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        if !stderr.contains(&format!("fen {name}: missing.toml")) {
+            return Err(format!("fen-{name} does not start: {stderr}").into());
+        }
     }
     Ok(())
 }

@@ -1154,6 +1154,8 @@ help-fen-import = 导入银行的 CSV 文件；可以中断和重复执行，每
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
+help-fen-interbank = 与其他银行收付款
+
 help-fen-interest = 按 JSON 格式的条款和收支计算存款的利息入账
     .after-help =
         示例：
