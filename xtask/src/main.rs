@@ -406,6 +406,8 @@ fn pack(arguments: &[String]) -> Result<(), ExitCode> {
             "--package",
             "fen",
             "--package",
+            "fen-interbank",
+            "--package",
             "fen-relay",
             "--features",
             "fen/s3,fen/traces",

@@ -358,6 +358,37 @@ def endpoint_rejects_events(bank: Bank, page: Page) -> Iterator[None]:
     stop_relay(bank, relay)
 
 
+@trial("FenPaymentInDoubt")
+def clearing_house_is_silent(bank: Bank, page: Page) -> Iterator[None]:
+    """Nothing reads the outbox, so two users record the outcome."""
+    must("fen access issue service/interbank --authority bank/authority --out interbank", bank.folder)
+    (bank.folder / "interbank.toml").write_text(
+        f'cluster = {json.dumps(bank.addresses.split(","))}\ncertificates = "interbank"\nstate = "interbank-state"\n'
+        'scheme = "sepa-instant"\nbank = "COBADEFF"\nclearing_house = "CLRHDEFF"\niban_bank_code = "37040044"\n'
+        "accounts = { settlement = 97301, in_doubt = 97302, suspense = 97303 }\n"
+        'transport = { inbox = "in", outbox = "out" }\n'
+    )
+    for user in ("ann", "bob"):
+        must(f"fen interbank user {user} --role payments --out {user}.token >> interbank.toml", bank.folder)
+    must(f"fen account open 532013000 --currency EUR --overdraft 100.00 {bank.reach}", bank.folder)
+    bank.prometheus.watch(["127.0.0.1:7490"], "fen-interbank")
+    service = bank.beside("fen", "interbank", "--config", "interbank.toml")
+    order = (
+        "fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 5.00 --id rent --from-name Ann"
+        " --to-name Luc --to-bank PSSTFRPP --config interbank.toml --token ann.token"
+    )
+    until("the order is accepted", lambda: run_shell(order, bank.folder)[0] == 0)
+    yield
+    places: dict[str, object] = {"/etc/fen/interbank.toml": "interbank.toml", "PAYMENT": "rent", "OUTCOME": "rejected"}
+    page.do("fen interbank status", says="in doubt: 1", places={**places, "TOKEN": "ann.token"})
+    for user in ("ann", "bob"):
+        page.do("fen interbank resolve", places={**places, "TOKEN": f"{user}.token"})
+    ends(bank)
+    bank.prometheus.watch([], "fen-interbank")
+    service.terminate()
+    service.wait(60)
+
+
 @trial("FenStandbyBehind")
 def standby_has_no_archive(bank: Bank, page: Page) -> Iterator[None]:
     """The process that copies the archive has stopped."""
