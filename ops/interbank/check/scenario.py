@@ -114,7 +114,7 @@ class Lane:
                 order = self.bank.order(order_id, *seed.orders[order_id], self.house.other_account)
                 at = rng.uniform(0, window_seconds)
                 # A client may send an order again, even while the first request is in flight.
-                for delay in [0, *rng.choice([[], [], [0], [rng.uniform(0, 2)]])]:
+                for delay in rng.choice([[0.0], [0.0], [0.0, 0.0], [0.0, rng.uniform(0, 2)]]):
                     self.later(at + delay, functools.partial(self.submit, order))
             for index in range(rng.randint(1, 3)):
                 number = self.bank.number(rng.choice([seed.rich] * 5 + [seed.poor] * 3 + [UNKNOWN_ACCOUNT]))
@@ -154,6 +154,14 @@ class Lane:
             self.cluster.deposit(self.bank.scheme.currency, {seed.poor: 2 * POOR_CENTS for seed in self.seeds.values()})
         for seed in self.seeds.values():
             seed.funds[seed.poor] += 2 * POOR_CENTS
+
+    def close_recalls(self) -> bool:
+        """Rejects the recalls that no clerk has answered. Returns whether none was open, in either direction."""
+        payments = list(self.bank.payments("recalls"))
+        for payment in payments:
+            if payment["kind"] == "incoming":
+                self.command(self.house.transactions[payment["transaction_id"]], "reject-recall", {})
+        return not payments
 
     def is_house_idle(self) -> bool:
         return not self.calls and self.bank.transport.is_idle()

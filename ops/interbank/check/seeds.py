@@ -35,6 +35,13 @@ from schemes import SCHEMES
 
 WINDOW_SECONDS = 6
 """The time over which a wave's payments and kills are spread."""
+RARE_PATHS = {
+    "were in doubt": "In doubt",
+    "restored the payer": "the bank takes over",
+    "settled after that": "after late settlement",
+    "were owed by the payer": "after late settlement: failed",
+}
+"""The history lines that show which paths a run has exercised. They are reported, but decide nothing."""
 
 
 class Run:
@@ -79,7 +86,7 @@ class Run:
             return False
         time.sleep(0.05)
         received = sum(len(lane.from_bank) for lane in self.lanes)
-        if not all(lane.bank.is_idle() for lane in self.lanes):
+        if not all(lane.bank.is_idle() and lane.close_recalls() for lane in self.lanes):
             return False
         for lane in self.lanes:
             lane.poll()
@@ -132,13 +139,15 @@ class Run:
         return problems
 
     def report(self) -> None:
-        phases: Counter[str] = Counter()
+        paths: Counter[str] = Counter()
         for lane in self.lanes:
             for payment in lane.bank.payments("all"):
-                phases.update({event.get("phase") for event in payment["history"]} - {None})
+                paths.update(
+                    name for name, text in RARE_PATHS.items() if any(text in line["text"] for line in payment["history"])
+                )
         for title, counts in (
             ("outcomes", sum((lane.outcomes for lane in self.lanes), Counter[str]())),
-            ("phases reached", phases),
+            ("payments", paths),
             ("messages", sum((lane.network.faults for lane in self.lanes), Counter[str]())),
             ("kills", self.kills),
             ("valid by xmllint", self.validated),
