@@ -335,7 +335,7 @@ impl PaymentEngine {
     async fn perform(&self, edit: &mut PaymentEdit<'_>, action: PaymentAction) -> Result<(), InterbankError> {
         let _posting = self.postings.read().await;
         if let PaymentAction::Post(posting) = action {
-            let (event, reason) = Box::pin(self.ledger.post(&edit.payment, posting)).await?;
+            let (event, reason) = self.ledger.post(&edit.payment, posting).await?;
             let payment = &mut edit.payment;
             if step(payment.state, event).is_none() {
                 let cause = reason.map(|reason| reason.text).unwrap_or_default();

@@ -7,9 +7,9 @@ use crate::config::SchemeAccounts;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::reason;
+use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
 use crate::payment::{PaymentReason, PaymentRecord, signed};
-use fen_api::Client;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, LoanId, Transfer,
     TransferFlags,
@@ -45,7 +45,7 @@ pub(crate) type PostingResult = (PaymentEvent, Option<PaymentReason>);
 
 /// The ledger of one scheme's currency.
 pub(crate) struct SchemeLedger {
-    pub(crate) client: Client,
+    pub(crate) client: Box<dyn LedgerClient>,
     pub(crate) currency: LedgerCode,
     pub(crate) accounts: SchemeAccounts,
 }
@@ -152,7 +152,7 @@ impl SchemeLedger {
     ) -> Result<PostingResult, InterbankError> {
         use {CreateTransferStatus as S, PaymentPosting as P};
         if posting == P::Repay {
-            return Box::pin(self.repay(payment)).await;
+            return self.repay(payment).await;
         }
         let outcomes = self.client.create_transfers(&[self.transfer(payment, posting)]).await?;
         let status =
@@ -162,7 +162,7 @@ impl SchemeLedger {
             // An order with other details must not adopt the reservation of an earlier one.
             (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
                 let open = if status == S::Exists { PaymentEvent::Done } else { PaymentEvent::Refused };
-                Box::pin(self.end_of_reservation(payment.id)).await?.unwrap_or(open)
+                self.end_of_reservation(payment.id).await?.unwrap_or(open)
             }
             (_, S::Created)
             | (P::Post | P::PostCover, S::PendingTransferAlreadyPosted)

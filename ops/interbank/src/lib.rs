@@ -26,6 +26,7 @@ mod http;
 mod ids;
 pub mod iso;
 mod ledger;
+mod ledger_client;
 pub mod machine;
 mod payment;
 mod payment_file;

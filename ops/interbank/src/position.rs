@@ -63,7 +63,7 @@ impl PositionLimit {
         if try_add() {
             return Ok(true);
         }
-        Box::pin(self.read(ledger)).await?;
+        self.read(ledger).await?;
         Ok(try_add())
     }
 

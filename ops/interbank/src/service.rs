@@ -63,8 +63,11 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
 
     let store = wait_for_store(&config).await?;
     check_settings(&store, &rules).await?;
-    let ledger =
-        SchemeLedger { client, currency: LedgerCode::new(rules.currency.number()), accounts: rules.accounts };
+    let ledger = SchemeLedger {
+        client: Box::new(client),
+        currency: LedgerCode::new(rules.currency.number()),
+        accounts: rules.accounts,
+    };
     while let Err(error) = ledger.prepare().await {
         if !matches!(error, InterbankError::Unavailable(_)) {
             return Err(error);

@@ -83,7 +83,7 @@ impl PaymentEngine {
         });
     }
 
-    async fn process(&self, hash: &str, bytes: &[u8]) -> Result<(), InterbankError> {
+    pub(super) async fn process(&self, hash: &str, bytes: &[u8]) -> Result<(), InterbankError> {
         let message = match self.rules.profile.read(bytes) {
             Ok(message) => message,
             Err(error) => return self.reject_unreadable(hash, &error).await,

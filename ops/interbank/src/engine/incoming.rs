@@ -130,7 +130,7 @@ impl PaymentEngine {
         };
         if let Some(loan) = quoted_loan(&payment.terms) {
             // A text must not divert a payment from one customer to another.
-            let facts = Box::pin(self.ledger.loan(loan)).await?;
+            let facts = self.ledger.loan(loan).await?;
             if let Some(facts) =
                 facts.filter(|facts| facts.is_repayable && [facts.account, suspense].contains(&account))
             {

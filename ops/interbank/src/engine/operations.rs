@@ -161,7 +161,7 @@ impl PaymentEngine {
             (Some(number), None) => (self.rules.account(&account_number(number)), None),
             (None, Some(loan)) => {
                 let loan = values::id(loan).unwrap_or_default();
-                let facts = Box::pin(self.ledger.loan(loan)).await?;
+                let facts = self.ledger.loan(loan).await?;
                 (facts.map(|facts| facts.account), Some(loan))
             }
             _ => return Err(InterbankError::Invalid("give either an account or a loan".to_owned())),

@@ -107,7 +107,7 @@ impl PaymentEngine {
             order.loan.as_deref().map(|text| values::id(text).ok_or_else(|| invalid("loan", "not an id")));
         let loan = loan.transpose()?;
         if let Some(loan) = loan {
-            let facts = Box::pin(self.ledger.loan(loan)).await?.filter(|facts| facts.account == account);
+            let facts = self.ledger.loan(loan).await?.filter(|facts| facts.account == account);
             let facts =
                 facts.ok_or_else(|| invalid("loan", "no such loan was disbursed to the debtor's account"))?;
             if *amount.get_or_insert(facts.drawn) > facts.drawn {

@@ -126,7 +126,7 @@ impl PaymentEngine {
         deadlines.into_iter().flatten().min()
     }
 
-    async fn on_timer(&self, id: PaymentId) -> Result<(), InterbankError> {
+    pub(super) async fn on_timer(&self, id: PaymentId) -> Result<(), InterbankError> {
         let mut edit = self.open(id).await?;
         if self.follow_return(&mut edit)? || self.advance(&mut edit, now_ms())? {
             return self.commit(&mut edit).await;

@@ -1,0 +1,58 @@
+//! The calls of the client API that payments use. Tests implement them on an embedded ledger that fails on demand.
+
+use fen_api::{Client, ClientError};
+use fen_book::{
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LoanId, Outcome, Transfer, TransferId,
+};
+use std::pin::Pin;
+
+/// A call in flight.
+pub(crate) type LedgerCall<'a, T> = Pin<Box<dyn Future<Output = Result<T, ClientError>> + Send + 'a>>;
+
+/// See the methods of [`Client`] with the same names.
+pub(crate) trait LedgerClient: Send + Sync {
+    fn create_accounts<'a>(
+        &'a self,
+        accounts: &'a [Account],
+    ) -> LedgerCall<'a, Vec<Outcome<CreateAccountStatus>>>;
+    fn create_transfers<'a>(
+        &'a self,
+        transfers: &'a [Transfer],
+    ) -> LedgerCall<'a, Vec<Outcome<CreateTransferStatus>>>;
+    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCall<'a, Vec<Option<Account>>>;
+    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCall<'a, Vec<Option<Transfer>>>;
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCall<'a, Vec<Option<String>>>;
+    fn execute<'a>(&'a self, command: &'a str) -> LedgerCall<'a, String>;
+}
+
+impl LedgerClient for Client {
+    fn create_accounts<'a>(
+        &'a self,
+        accounts: &'a [Account],
+    ) -> LedgerCall<'a, Vec<Outcome<CreateAccountStatus>>> {
+        Box::pin(Self::create_accounts(self, accounts))
+    }
+
+    fn create_transfers<'a>(
+        &'a self,
+        transfers: &'a [Transfer],
+    ) -> LedgerCall<'a, Vec<Outcome<CreateTransferStatus>>> {
+        Box::pin(Self::create_transfers(self, transfers))
+    }
+
+    fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCall<'a, Vec<Option<Account>>> {
+        Box::pin(Self::lookup_accounts(self, ids))
+    }
+
+    fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCall<'a, Vec<Option<Transfer>>> {
+        Box::pin(Self::lookup_transfers(self, ids))
+    }
+
+    fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCall<'a, Vec<Option<String>>> {
+        Box::pin(Self::lookup_loans(self, ids))
+    }
+
+    fn execute<'a>(&'a self, command: &'a str) -> LedgerCall<'a, String> {
+        Box::pin(Self::execute(self, command))
+    }
+}
