@@ -285,10 +285,12 @@ def lose_shard(root: Path, last_replica: str) -> None:
         bank.stop(3)
     # The payer cannot afford the second payment without the deposit, of which only shard 1 knows.
     deposit, large = payment(CASH, payer, 50_000), payment(payer, payee, 40_000)
-    late = [deposit, large, *business(40 if last_replica == "current" else 1)]
+    late, archived = [deposit, large, *business()], bank.status()["groups"][1]["last_index"]
     bank.pay(late)
-    if last_replica == "current":
-        await_archive(root)
+    # Only the last replica's checkpoint may have these payments.
+    while last_replica == "current" and bank.status()["groups"][1]["purged_index"] < archived + 100:
+        late += [payment(CASH, payer, 1) for _ in range(100)]
+        bank.pay(late[-100:])
     bank.stop(1, 2, how=signal.SIGKILL)
     if last_replica == "current":
         bank.stop(3)
