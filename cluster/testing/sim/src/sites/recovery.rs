@@ -6,6 +6,7 @@
 //! contains what was acknowledged before its point in time and nothing that was requested after it.
 
 mod lost_shard;
+mod suspense;
 mod topology;
 
 use super::{
