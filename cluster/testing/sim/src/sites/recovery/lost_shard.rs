@@ -99,6 +99,9 @@ impl TwoSiteRun {
         self.sites[0].stop(index_of(nodes[2]), true).await;
         let lag = self.rng.delay(0, 3_000);
         self.supervise_for(lag).await;
+        if self.rng.chance(500_000) {
+            self.spend_a_deposit(group).await?;
+        }
         let real = books_of(&self.sites[0]).await;
         let lost = &nodes[..2 + self.rng.index(2)];
         self.trace.fault("ShardLost", &format!("shard {group} with nodes {lost:?}"));
