@@ -5,7 +5,8 @@
 //!      -> spelling.rs  a spelling that ignores transliteration conventions; the similarity of two words
 //!      -> matcher.rs   the best pairing of two names' words, as a score from 0 to 1,000
 //! file -> lists.rs     the entries of a UN, OFAC or bank list
-//!      -> screener.rs  an index that finds the entries that can match; clear, review or block
+//!      -> index.rs     the listed names that can match a name
+//!      -> screener.rs  clear, review or block
 //! ```
 //!
 //! ```
@@ -22,9 +23,11 @@
 //! translated, and Japanese kanji are read as Chinese.
 
 mod dictionary;
+mod index;
 mod lists;
 mod matcher;
 mod name;
+mod pinyin;
 mod screener;
 mod spelling;
 #[cfg(test)]

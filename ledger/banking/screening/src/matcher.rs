@@ -19,6 +19,8 @@ pub const MATCH_SCORE: u32 = 750;
 const VARIANT: u32 = 860;
 /// The similarity of a name and its initial.
 const INITIAL: u32 = 700;
+/// The similarity of words that differ by any one edit, in names that have two other words in common.
+const MISTYPED: u32 = 650;
 /// The deduction for words that one name writes apart and the other together.
 const JOINED: u32 = 15;
 /// The penalty if each name has a word or a number that the other lacks.
@@ -58,18 +60,56 @@ pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
     PayeeMatch::of(score(&Name::new(entered), &Name::new(account_holder)))
 }
 
+fn are_variants(one: &WordSpan, other: &WordSpan) -> bool {
+    one.variant_group.is_some() && one.variant_group == other.variant_group
+}
+
 /// Returns the similarity of two spans, unless they are different words. Initials are not considered.
 pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
     if !one.words.is_power_of_two() && !other.words.is_power_of_two() {
         return (one.spelling.text == other.spelling.text).then_some(EQUAL - JOINED);
     }
-    let is_variant = one.variant_group.is_some() && one.variant_group == other.variant_group;
-    let similarity = one.spelling.similarity(&other.spelling).max(is_variant.then_some(VARIANT))?;
+    let similarity =
+        one.spelling.similarity(&other.spelling).max(are_variants(one, other).then_some(VARIANT))?;
     if one.words.is_power_of_two() && other.words.is_power_of_two() {
         return Some(similarity);
     }
     // A long string allows many edits, so joined words must be closer.
     (similarity >= 880).then_some(similarity - JOINED)
+}
+
+/// A span of each name, with their similarity.
+type SpanPair<'a> = (u32, [&'a WordSpan; 2]);
+
+/// Returns whether two spans are Chinese syllables. Pinyin is a standard, so these have no spelling variants.
+fn are_pinyin(names: [&Name; 2], spans: [&WordSpan; 2]) -> bool {
+    (0..2).all(|side| names[side].is_chinese && spans[side].spelling.is_pinyin)
+}
+
+/// Returns all pairs of similar spans.
+fn similar_pairs(names: [&Name; 2]) -> Vec<SpanPair<'_>> {
+    let mut pairs = Vec::new();
+    for one in &names[0].spans {
+        for other in &names[1].spans {
+            // Without its vowels, nearly any word resembles some Chinese syllables.
+            let is_unreadable =
+                |span: &WordSpan, other: &Name| span.spelling.lacks_vowels && !other.ideographs.is_empty();
+            if one.spelling.lacks_vowels != other.spelling.lacks_vowels
+                && (is_unreadable(one, names[1]) || is_unreadable(other, names[0]))
+            {
+                continue;
+            }
+            let Some(mut similarity) = span_similarity(one, other) else { continue };
+            if are_pinyin(names, [one, other]) && one.spelling.text != other.spelling.text {
+                if !are_variants(one, other) {
+                    continue;
+                }
+                similarity = VARIANT;
+            }
+            pairs.push((similarity, [one, other]));
+        }
+    }
+    pairs
 }
 
 /// The words that have a partner so far, as a bit mask for each name, and the sums for their mean similarity.
@@ -91,13 +131,7 @@ impl Pairing {
     }
 
     /// Pairs similar words greedily: the most similar first, or the longest first.
-    fn of_words(names: [&Name; 2], longest_first: bool) -> Self {
-        let mut candidates = Vec::new();
-        for one in &names[0].spans {
-            for other in &names[1].spans {
-                candidates.extend(span_similarity(one, other).map(|similarity| (similarity, [one, other])));
-            }
-        }
+    fn of_words(names: [&Name; 2], mut candidates: Vec<SpanPair<'_>>, longest_first: bool) -> Self {
         let length = |spans: &[&WordSpan; 2]| spans[0].words.count_ones() + spans[1].words.count_ones();
         candidates.sort_by_key(|(similarity, spans)| {
             Reverse((if longest_first { length(spans) } else { 0 }, *similarity))
@@ -110,9 +144,24 @@ impl Pairing {
         pairing
     }
 
+    /// Pairs one word of each name that may be a typing error, if the rest of the names is strong evidence.
+    fn add_mistyped_word(&mut self, names: [&Name; 2]) {
+        let only_unpaired = |side: usize| {
+            let unpaired = names[side].significant & !self.paired[side];
+            let is_only = unpaired.is_power_of_two() && names[side].significant_words(self.paired[side]) >= 2;
+            is_only.then(|| &names[side].spans[unpaired.trailing_zeros() as usize])
+        };
+        if let (Some(one), Some(other)) = (only_unpaired(0), only_unpaired(1))
+            && !are_pinyin(names, [one, other])
+            && one.spelling.is_one_edit_from(&other.spelling)
+        {
+            self.add([one, other], MISTYPED, 4);
+        }
+    }
+
     /// Pairs the initials of one name with words of the other. "JF" counts as two initials.
     fn add_initials(&mut self, names: [&Name; 2], side: usize) {
-        let words = |side: usize| &names[side].spans[..names[side].roles.len()];
+        let words = |side: usize| names[side].words();
         for short in words(side).iter().filter(|span| span.is_initials()) {
             let letters = short.spelling.text.as_bytes();
             let full = names[1 - side].spans.iter().find(|span| {
@@ -144,10 +193,22 @@ fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
         WordRole::Initial | WordRole::Distinctive | WordRole::Business => MAJOR,
     };
     let unpaired: u32 = (0..2).flat_map(|side| names[side].roles_of(!paired[side])).map(cost).sum();
-    unpaired + if has_more(0) && has_more(1) { CONTRADICTION } else { 0 }
+    // A long personal name is often shortened by several words at once.
+    let omitted = (0..2).map(|side| names[side].significant_words(!paired[side])).sum::<u32>();
+    let discount = if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR / 2 } else { 0 };
+    // A Chinese name has no middle name: another syllable makes it another name.
+    let has_other_syllable = |side: usize| {
+        let is_other = |word: &WordSpan| word.words & paired[side] == 0 && word.spelling.is_pinyin;
+        !is_organisation
+            && names[0].is_chinese
+            && names[1].is_chinese
+            && names[side].words().iter().any(is_other)
+    };
+    let is_contradiction = (has_more(0) && has_more(1)) || has_other_syllable(0) || has_other_syllable(1);
+    unpaired - discount + if is_contradiction { CONTRADICTION } else { 0 }
 }
 
-/// Returns the penalty for different numbers and legal forms.
+/// Returns the penalty for different numbers, legal forms and Chinese characters.
 fn attribute_penalty([one, other]: [&Name; 2]) -> u32 {
     let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
         _ if one.numbers == other.numbers => 0,
@@ -161,11 +222,13 @@ fn attribute_penalty([one, other]: [&Name; 2]) -> u32 {
         (false, false) if !one.legal_forms.iter().any(is_compatible) => MAJOR,
         _ => SLIGHT,
     };
-    numbers + forms
+    // Different characters may be the traditional and the simplified form, so they only rule out equality.
+    let are_homophones =
+        !one.ideographs.is_empty() && !other.ideographs.is_empty() && one.ideographs != other.ideographs;
+    numbers + forms + if are_homophones { MINOR } else { 0 }
 }
 
-fn ordered_score(names: [&Name; 2], longest_first: bool) -> u32 {
-    let mut pairing = Pairing::of_words(names, longest_first);
+fn pairing_score(names: [&Name; 2], mut pairing: Pairing) -> u32 {
     // Initials and particles alone identify nobody, unless they are the whole name.
     let has_evidence = |side: usize| {
         names[side].significant_words(pairing.paired[side]) > 0
@@ -174,6 +237,7 @@ fn ordered_score(names: [&Name; 2], longest_first: bool) -> u32 {
     if pairing.weight == 0 || !has_evidence(0) || !has_evidence(1) {
         return 0;
     }
+    pairing.add_mistyped_word(names);
     if !names[0].is_organisation && !names[1].is_organisation {
         pairing.add_initials(names, 0);
         pairing.add_initials(names, 1);
@@ -192,5 +256,9 @@ pub fn score(one: &Name, other: &Name) -> u32 {
         .map(|span| &span.spelling.text)
         .le(other.spans.iter().map(|span| &span.spelling.text));
     let names = if is_ordered { [one, other] } else { [other, one] };
-    ordered_score(names, false).max(ordered_score(names, true))
+    let pairs = similar_pairs(names);
+    let has_joined = pairs.iter().flat_map(|(_, spans)| spans).any(|span| !span.words.is_power_of_two());
+    let longest_first =
+        if has_joined { pairing_score(names, Pairing::of_words(names, pairs.clone(), true)) } else { 0 };
+    longest_first.max(pairing_score(names, Pairing::of_words(names, pairs, false)))
 }

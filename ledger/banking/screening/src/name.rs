@@ -44,6 +44,13 @@ pub struct Name {
     pub(crate) numbers: Vec<String>,
     pub(crate) legal_forms: Vec<LegalForm>,
     pub(crate) is_organisation: bool,
+    /// Whether the words that look like pinyin probably are: they are the majority and include a Chinese surname, or
+    /// they are part of an organisation's name.
+    pub(crate) is_chinese: bool,
+    /// The Chinese characters, sorted. Many of them have the same transliteration.
+    pub(crate) ideographs: Vec<char>,
+    /// The words that are neither initials, particles nor optional, as a bit mask.
+    pub(crate) significant: u32,
 }
 
 #[derive(Clone, Default, Debug)]
@@ -52,17 +59,43 @@ struct RawWord {
     lacks_vowels: bool,
 }
 
+fn is_ideograph(character: char) -> bool {
+    matches!(character, '\u{3400}'..='\u{9fff}')
+}
+
 /// Returns whether a character is a syllable of its own: a Chinese character or a Hangul block.
 fn is_syllable(character: char) -> bool {
-    matches!(character, '\u{3400}'..='\u{9fff}' | '\u{ac00}'..='\u{d7a3}')
+    is_ideograph(character) || matches!(character, '\u{ac00}'..='\u{d7a3}')
+}
+
+/// Normalises a name, and reads a digit between two letters as the letter that it resembles, as in "Sm1th".
+fn characters_of(name: &str) -> Vec<char> {
+    let limit = WORDS_MAX * WORD_LETTERS_MAX;
+    let mut characters: Vec<char> =
+        if name.is_ascii() { name.chars().take(limit).collect() } else { name.nfkc().take(limit).collect() };
+    for index in 2..characters.len() {
+        if characters[index - 2].is_ascii_alphabetic() && characters[index].is_ascii_alphabetic() {
+            characters[index - 1] = match characters[index - 1] {
+                '0' => 'o',
+                '1' => 'i',
+                '3' => 'e',
+                other => other,
+            };
+        }
+    }
+    characters
 }
 
 /// Transliterates a name and splits it into words.
 fn split(name: &str) -> Vec<RawWord> {
     let mut words = vec![RawWord::default()];
-    let characters: Vec<char> = name.nfkc().take(WORDS_MAX * WORD_LETTERS_MAX).collect();
+    let characters = characters_of(name);
     for (index, &character) in characters.iter().enumerate() {
         let Some(word) = words.last_mut() else { break };
+        if character.is_ascii_alphabetic() {
+            word.text.push(character.to_ascii_lowercase());
+            continue;
+        }
         // These Arabic letters are "z" in Persian and Urdu.
         let is_d_or_z = matches!(character, '\u{630}' | '\u{636}' | '\u{638}');
         let ascii = if is_d_or_z { "dz" } else { any_ascii_char(character) }.to_ascii_lowercase();
@@ -108,22 +141,31 @@ fn split(name: &str) -> Vec<RawWord> {
 }
 
 /// Removes the legal forms and returns them. A name that consists only of legal forms stays as it is.
-fn take_legal_forms(words: &mut Vec<RawWord>) -> Vec<LegalForm> {
-    let texts: Vec<&str> = words.iter().map(|word| word.text.as_str()).collect();
-    let (mut forms, mut remaining, mut index) = (Vec::new(), Vec::new(), 0);
-    while index < words.len() {
+fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec<LegalForm> {
+    let mut texts: Vec<&str> = words.iter().map(|word| dictionary::form_spelling(&word.text)).collect();
+    // A form at the end may be spelled out letter by letter, as in "S. A." or "A/S". After one word, these are initials.
+    let first_letter = texts.len() - texts.iter().rev().take_while(|text| text.len() == 1).count();
+    let spelled = texts[first_letter..].concat();
+    let has_context = first_letter >= 2 || spelled.len() >= 3 || ends_with_slash_form;
+    if first_letter > 0 && has_context && dictionary::legal_form(&[&spelled]).is_some() {
+        texts.truncate(first_letter);
+        texts.push(&spelled);
+    }
+    let (mut forms, mut remaining, mut index) = (Vec::new(), 0_u32, 0);
+    while index < texts.len() {
         if let Some((form, length)) = dictionary::legal_form(&texts[index..]) {
             forms.push(form);
             index += length;
         } else {
-            remaining.push(words[index].clone());
+            remaining |= 1 << index;
             index += 1;
         }
     }
-    if remaining.is_empty() {
+    if remaining == 0 {
         return Vec::new();
     }
-    *words = remaining;
+    let mut indexes = 0..;
+    words.retain(|_| indexes.next().is_some_and(|index: u32| remaining >> index & 1 == 1));
     if forms.iter().any(|form| *form != LegalForm::Unspecified) {
         forms.retain(|form| *form != LegalForm::Unspecified);
     }
@@ -153,6 +195,20 @@ fn take_numbers(words: &mut Vec<RawWord>, is_organisation: bool) -> Vec<String> 
     numbers
 }
 
+/// Removes a first or last word that abbreviates the others, as in "Orion Marine Transport (OMT)".
+fn drop_acronym(words: &mut Vec<RawWord>) {
+    let abbreviates = |acronym: &RawWord, others: &[RawWord]| {
+        let named = others.iter().filter(|word| !dictionary::is_particle(&word.text));
+        (3..=others.len()).contains(&acronym.text.len())
+            && named.filter_map(|word| word.text.bytes().next()).eq(acronym.text.bytes())
+    };
+    if words.split_last().is_some_and(|(last, others)| abbreviates(last, others)) {
+        words.pop();
+    } else if words.split_first().is_some_and(|(first, others)| abbreviates(first, others)) {
+        words.remove(0);
+    }
+}
+
 fn role_of(word: &RawWord) -> WordRole {
     match dictionary::business_word(&word.text) {
         Some(full) if dictionary::is_optional(full) => WordRole::Optional,
@@ -166,15 +222,17 @@ fn role_of(word: &RawWord) -> WordRole {
 }
 
 fn spans_of(words: &[RawWord]) -> Vec<WordSpan> {
-    let mut spans = Vec::new();
+    let mut spans = Vec::with_capacity(JOINED_WORDS_MAX * words.len());
     for length in 1..=JOINED_WORDS_MAX {
         for (first, joined) in words.windows(length).enumerate() {
             let mut text: String = joined.iter().map(|word| word.text.as_str()).collect();
             if let Some(full) = dictionary::business_word(&text) {
                 full.clone_into(&mut text);
             }
-            let variant_group = dictionary::variant_group(&text).filter(|_| length == 1);
             let spelling = Spelling::new(text, joined.iter().any(|word| word.lacks_vowels), length > 1);
+            let sound = if spelling.lacks_vowels { &[] } else { spelling.sound.as_slice() };
+            let variant_group =
+                if length == 1 { dictionary::variant_group(&spelling.text, sound) } else { None };
             spans.push(WordSpan { words: ((1 << length) - 1) << first, spelling, variant_group });
         }
     }
@@ -198,12 +256,19 @@ impl Name {
     /// Prepares a name. Only its first 24 words count.
     pub fn new(text: &str) -> Self {
         let mut words = split(text);
-        let legal_forms = take_legal_forms(&mut words);
+        let legal_forms = take_legal_forms(&mut words, matches!(text.trim_end().as_bytes(), [.., b'/', _]));
+        drop_acronym(&mut words);
         let is_organisation = !legal_forms.is_empty()
             || words.iter().any(|word| dictionary::business_word(&word.text).is_some());
         let titles = words.iter().take_while(|word| dictionary::is_title(&word.text)).count();
         if !is_organisation && titles < words.len() {
             words.drain(..titles);
+        }
+        while !is_organisation
+            && words.len() > 2
+            && words.last().is_some_and(|word| dictionary::is_suffix(&word.text))
+        {
+            words.pop();
         }
         let numbers = take_numbers(&mut words, is_organisation);
         let mut roles: Vec<WordRole> = words.iter().map(role_of).collect();
@@ -216,7 +281,23 @@ impl Name {
                 }
             }
         }
-        Self { roles, spans: spans_of(&words), numbers, legal_forms, is_organisation }
+        let spans = spans_of(&words);
+        let pinyin_words = spans[..roles.len()].iter().filter(|span| span.spelling.is_pinyin).count();
+        let mut ideographs: Vec<char> =
+            text.chars().filter(|character| is_ideograph(*character)).take(WORDS_MAX).collect();
+        ideographs.sort_unstable();
+        let has_surname =
+            !ideographs.is_empty() || words.iter().any(|word| dictionary::is_chinese_surname(&word.text));
+        // "Du" and "De" are syllables in a Chinese name.
+        if !is_organisation && has_surname && (pinyin_words == roles.len() || ideographs.len() == roles.len())
+        {
+            roles.fill(WordRole::Distinctive);
+        }
+        let is_significant = |role: &WordRole| matches!(role, WordRole::Distinctive | WordRole::Business);
+        let significant =
+            roles.iter().rev().fold(0, |mask, role| mask << 1 | u32::from(is_significant(role)));
+        let is_chinese = is_organisation || (has_surname && 2 * pinyin_words > roles.len());
+        Self { roles, spans, numbers, legal_forms, is_organisation, is_chinese, ideographs, significant }
     }
 
     /// Returns whether the name has no letters or digits, and so matches nothing.
@@ -230,7 +311,12 @@ impl Name {
     }
 
     /// Returns the number of words among those selected that are neither initials, particles nor optional.
-    pub(crate) fn significant_words(&self, words: u32) -> usize {
-        self.roles_of(words).filter(|role| matches!(role, WordRole::Distinctive | WordRole::Business)).count()
+    pub(crate) fn significant_words(&self, words: u32) -> u32 {
+        (self.significant & words).count_ones()
+    }
+
+    /// Returns the single words.
+    pub(crate) fn words(&self) -> &[WordSpan] {
+        &self.spans[..self.roles.len()]
     }
 }

@@ -7,6 +7,9 @@
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
+use crate::pinyin::is_pinyin;
+use std::sync::LazyLock;
+
 /// The similarity of equal words.
 pub(crate) const EQUAL: u32 = 1_000;
 /// The similarity of words that differ only by convention, such as Chaikovsky and Tschaikowski.
@@ -15,6 +18,8 @@ const SAME_SOUND: u32 = 960;
 const SAME_CONSONANTS: u32 = 900;
 /// The cost of an edit that no convention explains.
 const TYPO: u32 = 100;
+/// The cost of swapping two adjacent letters.
+const TRANSPOSITION: u32 = 60;
 /// The shortest skeleton that may differ by a consonant from that of a similar word.
 const FUZZY_SKELETON_MIN: usize = 4;
 
@@ -64,22 +69,98 @@ pub(crate) struct Spelling {
     pub(crate) text: String,
     /// Whether the original script omits vowels.
     pub(crate) lacks_vowels: bool,
-    is_pinyin: bool,
-    sound: Vec<u8>,
-    /// The skeletons of all readings, each followed by the variants that lack one consonant.
-    keys: Vec<Vec<u8>>,
-    skeletons: Vec<Vec<u8>>,
+    /// Whether the word can be one or two syllables of Hanyu Pinyin.
+    pub(crate) is_pinyin: bool,
+    pub(crate) sound: Vec<u8>,
+    pub(crate) shape: SoundShape,
+    /// The hashes of the skeletons of all readings, followed by those of the variants that lack one consonant.
+    keys: Vec<u64>,
+    skeleton_count: usize,
+    /// One bit for each key. Words without a common bit have no common key.
+    key_bits: u64,
+}
+
+/// A summary of a sound, from which a lower bound of the distance to another follows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct SoundShape {
+    length: u8,
+    lacks_vowels: bool,
+    /// The set of the sound's letters. Similar sounds, such as `s` and `S`, may share a bit.
+    letters: u32,
+    /// The letters, and those that can replace one of them for less than the cost of a typing error.
+    replacements: u32,
+}
+
+const fn letter_bit(letter: u8) -> u32 {
+    1 << (letter % 32)
+}
+
+impl SoundShape {
+    fn of(sound: &[u8], lacks_vowels: bool) -> Self {
+        static REPLACEMENTS: LazyLock<Vec<u32>> = LazyLock::new(|| {
+            let replacements = |letter| {
+                (0..128).filter(move |other| substitution_cost(letter, *other) < TYPO).map(letter_bit)
+            };
+            (0..=u8::MAX).map(|letter| replacements(letter).fold(0, |set, bit| set | bit)).collect()
+        });
+        Self {
+            length: u8::try_from(sound.len()).unwrap_or(u8::MAX),
+            lacks_vowels,
+            letters: sound.iter().fold(0, |set, letter| set | letter_bit(*letter)),
+            replacements: sound.iter().fold(0, |set, letter| set | REPLACEMENTS[usize::from(*letter)]),
+        }
+    }
+
+    /// Returns the largest distance between similar sounds of these lengths.
+    fn cost_max(self, other: Self) -> u32 {
+        match self.length.max(other.length) {
+            0..=3 => 20,
+            4 => 45,
+            5 => 70,
+            6 | 7 => TYPO,
+            8 | 9 => 130,
+            _ => 170,
+        }
+    }
+
+    /// Returns `false` only if [`Spelling::similarity`] finds no similarity.
+    pub(crate) fn may_be_similar(self, other: Self) -> bool {
+        const WEAK_LETTERS: u32 = letter_bit(b'a')
+            | letter_bit(b'e')
+            | letter_bit(b'i')
+            | letter_bit(b'o')
+            | letter_bit(b'u')
+            | letter_bit(b'h');
+        match (self.lacks_vowels, other.lacks_vowels) {
+            (true, true) => self == other,
+            // Each written letter is spoken, except for a final "h".
+            (true, false) => self.length <= other.length.saturating_add(1),
+            (false, true) => other.length <= self.length.saturating_add(1),
+            (false, false) => {
+                // Each letter that only one sound has needs an edit of its own.
+                let bound = |one: Self, other: Self| {
+                    let typos = (one.letters & !other.replacements & !WEAK_LETTERS).count_ones();
+                    let edits = (one.letters & !other.letters).count_ones();
+                    TYPO * typos + 20 * (edits - typos)
+                };
+                let difference = u32::from(self.length.abs_diff(other.length));
+                difference <= 3
+                    && bound(self, other).max(bound(other, self)).max(30 * difference) <= self.cost_max(other)
+            }
+        }
+    }
 }
 
 fn is_vowel(letter: u8) -> bool {
     matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u')
 }
 
-fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
+pub(crate) fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
     let (mut sound, mut rest) = (Vec::with_capacity(text.len()), text.as_bytes());
     while let Some((&letter, after)) = rest.split_first() {
-        if let Some((digraph, replacement)) =
-            DIGRAPHS.iter().find(|(digraph, _)| rest.starts_with(digraph.as_bytes()))
+        let digraphs = if b"cdegkopqstuxyz".contains(&letter) { DIGRAPHS.as_slice() } else { &[] };
+        let is_next = |digraph: &[u8]| digraph[0] == letter && rest.iter().take(digraph.len()).eq(digraph);
+        if let Some((digraph, replacement)) = digraphs.iter().find(|(digraph, _)| is_next(digraph.as_bytes()))
         {
             sound.extend(replacement.bytes());
             rest = &rest[digraph.len()..];
@@ -116,45 +197,33 @@ fn classes_of(letter: u8) -> &'static [u8] {
     }
 }
 
-/// Returns the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
-fn skeletons_of(sound: &[u8]) -> Vec<Vec<u8>> {
-    let mut readings = vec![sound.to_vec()];
-    for ambiguous in b"jCwZ".iter().filter(|letter| sound.contains(letter)) {
-        let read = |reading: &Vec<u8>, class: &u8| -> Vec<u8> {
-            reading.iter().map(|letter| if letter == ambiguous { *class } else { *letter }).collect()
-        };
-        let classes = classes_of(*ambiguous);
-        readings = readings
-            .iter()
-            .flat_map(|reading| classes.iter().map(move |class| read(reading, class)))
-            .collect();
-    }
-    for skeleton in &mut readings {
-        for letter in skeleton.iter_mut() {
-            *letter = classes_of(*letter).first().copied().unwrap_or(*letter);
+/// Visits the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
+fn for_each_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
+    const AMBIGUOUS: [u8; 4] = *b"jCwZ";
+    let counts = AMBIGUOUS.map(|letter| if sound.contains(&letter) { classes_of(letter).len() } else { 1 });
+    let mut skeleton = Vec::with_capacity(sound.len());
+    for reading in 0..counts.iter().product() {
+        skeleton.clear();
+        for &letter in sound {
+            let choice = (AMBIGUOUS.iter().position(|ambiguous| *ambiguous == letter))
+                .map_or(0, |digit| reading / counts[..digit].iter().product::<usize>() % counts[digit]);
+            let class = classes_of(letter).get(choice).copied().unwrap_or(letter);
+            if class != b'-' && skeleton.last() != Some(&class) {
+                skeleton.push(class);
+            }
         }
-        skeleton.retain(|class| *class != b'-');
-        skeleton.dedup();
         if skeleton.len() > 1 && skeleton.ends_with(b"h") {
             skeleton.pop();
         }
+        visit(&skeleton);
     }
-    readings.sort_unstable();
-    readings.dedup();
-    readings
 }
 
-/// Returns whether a word consists of at most this many syllables of Hanyu Pinyin.
-fn is_pinyin(word: &str, syllables_max: u8) -> bool {
-    const INITIALS: &str = "zh ch sh b p m f d t n l g k h j q x r z c s y w";
-    const FINALS: &str = "a ai an ang ao e ei en eng i ia ian iang iao ie in ing iong iu o ong ou u ua uai uan uang ue ui un uo";
-    let after =
-        |table: &'static str, text| table.split(' ').filter_map(move |part| str::strip_prefix(text, part));
-    word.is_empty()
-        || (syllables_max > 0
-            && after(INITIALS, word)
-                .flat_map(|rest| after(FINALS, rest))
-                .any(|rest| is_pinyin(rest, syllables_max - 1)))
+/// Returns the FNV-1a hash of some letters, mixed so that all of its bits depend on all of them.
+pub(crate) fn key_of<'a>(letters: impl IntoIterator<Item = &'a u8>) -> u64 {
+    let step = |hash: u64, letter: &u8| (hash ^ u64::from(*letter)).wrapping_mul(0x0100_0000_01b3);
+    let hash = letters.into_iter().fold(0xcbf2_9ce4_8422_2325, step).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    hash ^ hash >> 32
 }
 
 fn substitution_cost(one: u8, other: u8) -> u32 {
@@ -181,30 +250,41 @@ fn insertion_cost(sound: &[u8], index: usize) -> u32 {
     }
 }
 
-/// Returns the weighted Damerau-Levenshtein distance.
-fn distance(one: &[u8], other: &[u8]) -> u32 {
+/// Returns the weighted Damerau-Levenshtein distance, unless it exceeds `cost_max`.
+fn distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
     let width = other.len() + 1;
-    let mut costs = vec![0; (one.len() + 1) * width];
-    for row in 0..=one.len() {
-        for column in usize::from(row == 0)..=other.len() {
-            let (at, mut best) = (row * width + column, u32::MAX);
-            if row > 0 {
-                best = costs[at - width] + insertion_cost(one, row - 1);
-            }
-            if column > 0 {
-                best = best.min(costs[at - 1] + insertion_cost(other, column - 1));
-            }
-            if row > 0 && column > 0 {
+    // The first row holds the costs of inserting the letters of `other`, and the matrix follows.
+    let mut cells = vec![0; (one.len() + 2) * width];
+    let (insertions, costs) = cells.split_at_mut(width);
+    for column in 1..width {
+        insertions[column] = insertion_cost(other, column - 1);
+        costs[column] = costs[column - 1] + insertions[column];
+    }
+    let mut previous_min = 0;
+    for row in 1..=one.len() {
+        let deletion = insertion_cost(one, row - 1);
+        let mut row_min = costs[(row - 1) * width] + deletion;
+        costs[row * width] = row_min;
+        for column in 1..width {
+            let at = row * width + column;
+            let mut best = (costs[at - width] + deletion).min(costs[at - 1] + insertions[column]);
+            if costs[at - width - 1] <= cost_max {
                 best = best.min(costs[at - width - 1] + substitution_cost(one[row - 1], other[column - 1]));
             }
             if row > 1 && column > 1 && one[row - 1] == other[column - 2] && one[row - 2] == other[column - 1]
             {
-                best = best.min(costs[at - 2 * width - 2] + 60);
+                best = best.min(costs[at - 2 * width - 2] + TRANSPOSITION);
             }
             costs[at] = best;
+            row_min = row_min.min(best);
         }
+        // Only a transposition can skip a row.
+        if row_min.min(previous_min + TRANSPOSITION) > cost_max {
+            return None;
+        }
+        previous_min = row_min;
     }
-    costs[costs.len() - 1]
+    costs.last().copied().filter(|cost| *cost <= cost_max)
 }
 
 /// Returns whether a word that is written without short vowels can be pronounced as `spoken`.
@@ -252,37 +332,68 @@ impl Spelling {
     /// Prepares a word. Several words that are joined get no keys for a missing consonant, which keeps the index small.
     pub(crate) fn new(text: String, lacks_vowels: bool, is_joined: bool) -> Self {
         let sound = sound_of(&text, lacks_vowels);
-        let skeletons = skeletons_of(&sound);
-        let mut keys = skeletons.clone();
-        for skeleton in skeletons.iter().filter(|skeleton| !is_joined && skeleton.len() >= FUZZY_SKELETON_MIN)
-        {
-            keys.extend(
-                (0..skeleton.len()).map(|index| [&skeleton[..index], &skeleton[index + 1..]].concat()),
-            );
+        let (mut keys, mut shortened) = (Vec::new(), Vec::new());
+        let add = |keys: &mut Vec<u64>, key: u64| {
+            if !keys.contains(&key) {
+                keys.push(key);
+            }
+        };
+        for_each_skeleton(&sound, |skeleton| {
+            add(&mut keys, key_of(skeleton));
+            if !is_joined && skeleton.len() >= FUZZY_SKELETON_MIN {
+                let without = |index: usize| key_of(skeleton[..index].iter().chain(&skeleton[index + 1..]));
+                shortened.extend((0..skeleton.len()).map(without));
+            }
+        });
+        let skeleton_count = keys.len();
+        for key in shortened {
+            add(&mut keys, key);
         }
-        keys.sort_unstable();
-        keys.dedup();
-        Self { is_pinyin: !lacks_vowels && is_pinyin(&text, 2), text, lacks_vowels, sound, keys, skeletons }
+        let key_bits = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
+        let is_pinyin = !lacks_vowels && is_pinyin(&text);
+        let shape = SoundShape::of(&sound, lacks_vowels);
+        Self { text, lacks_vowels, is_pinyin, sound, shape, keys, skeleton_count, key_bits }
     }
 
     /// Returns the keys under which similar words are found.
-    pub(crate) fn keys(&self) -> &[Vec<u8>] {
+    pub(crate) fn keys(&self) -> &[u64] {
         &self.keys
+    }
+
+    fn skeletons(&self) -> &[u64] {
+        &self.keys[..self.skeleton_count]
+    }
+
+    /// Returns whether two words of at least four letters differ by one edit of any kind after their first letter.
+    pub(crate) fn is_one_edit_from(&self, other: &Self) -> bool {
+        let (one, two) = (self.text.as_bytes(), other.text.as_bytes());
+        let common = one.iter().zip(two).take_while(|(one, two)| one == two).count();
+        let is_comparable = common > 0
+            && one.len().min(two.len()) >= 4
+            && !(self.lacks_vowels || other.lacks_vowels || differ_in_gender(&self.text, &other.text));
+        is_comparable
+            && match (&one[common..], &two[common..]) {
+                ([a, b, rest @ ..], [c, d, other_rest @ ..]) if (a, b) == (d, c) && rest == other_rest => {
+                    true
+                }
+                (one, two) => {
+                    one.get(1..) == two.get(1..) || one.get(1..) == Some(two) || two.get(1..) == Some(one)
+                }
+            }
     }
 
     /// Returns the similarity of two words, up to [`EQUAL`], or `None` if they are different words.
     pub(crate) fn similarity(&self, other: &Self) -> Option<u32> {
+        if self.key_bits & other.key_bits == 0 {
+            return None;
+        }
         if self.text == other.text && self.lacks_vowels == other.lacks_vowels {
             return Some(EQUAL);
         }
         if self.lacks_vowels != other.lacks_vowels {
             let (written, spoken) = if self.lacks_vowels { (self, other) } else { (other, self) };
-            let is_shared = self.skeletons.iter().any(|skeleton| other.skeletons.contains(skeleton));
+            let is_shared = self.skeletons().iter().any(|skeleton| other.skeletons().contains(skeleton));
             return (is_shared && can_be_read_as(&written.sound, &spoken.sound)).then_some(SAME_CONSONANTS);
-        }
-        // Pinyin is a standard, and different Chinese names often differ by one letter.
-        if self.is_pinyin && other.is_pinyin {
-            return None;
         }
         if self.lacks_vowels {
             return (self.sound == other.sound).then_some(SAME_SOUND);
@@ -295,23 +406,16 @@ impl Spelling {
         if self.sound == other.sound {
             return Some(SAME_SOUND);
         }
-        let cost_max = match longer {
-            0..=3 => 20,
-            4 => 45,
-            5 => 70,
-            6 | 7 => TYPO,
-            8 | 9 => 130,
-            _ => 170,
-        };
+        let cost_max = self.shape.cost_max(other.shape);
         // Typing errors are rare in the first letter, and different names often differ only there.
         let is_first_letter_wrong = self
             .sound
             .first()
             .zip(other.sound.first())
             .is_some_and(|(one, other)| substitution_cost(*one, *other) == TYPO);
-        let cost = distance(&self.sound, &other.sound) + if is_first_letter_wrong { 50 } else { 0 };
+        let surcharge = if is_first_letter_wrong { 50 } else { 0 };
+        let cost = distance(&self.sound, &other.sound, cost_max.checked_sub(surcharge)?)? + surcharge;
         let length = u32::try_from(longer).unwrap_or(u32::MAX);
-        (cost <= cost_max && !differ_in_gender(&self.text, &other.text))
-            .then(|| SAME_SOUND - cost * 10 / length)
+        (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND - cost * 10 / length)
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the matcher, the index and the list readers. All names are fictitious.
 
+use crate::spelling::Spelling;
 use crate::{
     ListError, ListFormat, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
     verify_payee,
@@ -50,13 +51,50 @@ fn labelled_pairs_are_classified_in_both_directions() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
-#[test]
-fn index_finds_what_comparing_all_entries_finds() {
+/// Returns the CPU time of this thread, in nanoseconds.
+fn cpu_time() -> usize {
+    std::fs::read_to_string("/proc/thread-self/schedstat")
+        .unwrap()
+        .split(' ')
+        .next()
+        .unwrap()
+        .parse()
+        .unwrap()
+}
+
+/// Prints the cost of screening the names in `directory/names.txt` against `directory/list.csv`, and how many are not
+/// clear. Returns the screener and some of the names.
+fn measure(directory: &str) -> (Screener, Vec<String>) {
+    let read = |file: &str| std::fs::read_to_string(format!("{directory}/{file}")).unwrap();
+    let (screener, names) = (screener(&[&read("list.csv")]), read("names.txt"));
+    let (count, start) = (names.lines().count(), cpu_time());
+    let alerts =
+        screener.screen_all(names.lines()).filter(|result| result.outcome != ScreeningOutcome::Clear).count();
+    println!(
+        "{alerts} of {count} names are not clear; {} ns a name in a batch",
+        (cpu_time() - start) / count
+    );
+    let start = cpu_time();
+    let count = count.min(5_000);
+    for name in names.lines().take(count) {
+        std::hint::black_box(screener.screen(name));
+    }
+    println!("{} ns for a single name", (cpu_time() - start) / count);
+    (screener, names.lines().take(200).map(str::to_owned).collect())
+}
+
+fn screener_of_pairs() -> (Screener, Vec<String>) {
     let pairs = pairs();
     let list =
         pairs.iter().fold("name\n".to_owned(), |list, (_, candidate, _)| list + "\"" + candidate + "\"\n");
-    let screener = screener(&[&list]);
-    let mut queries: Vec<String> = pairs.into_iter().map(|(query, ..)| query).collect();
+    (screener(&[&list]), pairs.into_iter().map(|(query, ..)| query).collect())
+}
+
+/// With `FEN_SCREENING_DATA`, this test uses the files in that directory and also measures the index.
+#[test]
+fn index_finds_what_comparing_all_entries_finds() {
+    let (screener, mut queries) = std::env::var("FEN_SCREENING_DATA")
+        .map_or_else(|_| screener_of_pairs(), |directory| measure(&directory));
     // Also without the first word, and with the first word as an initial.
     for (first, rest) in queries.clone().iter().step_by(3).filter_map(|query| query.split_once(' ')) {
         queries.extend([rest.to_owned(), format!("{} {rest}", first.chars().next().unwrap())]);
@@ -64,6 +102,40 @@ fn index_finds_what_comparing_all_entries_finds() {
     for (query, result) in queries.iter().zip(screener.screen_all(queries.iter().map(String::as_str))) {
         assert_eq!(result, screener.screen_exhaustively(query), "{query}");
     }
+}
+
+#[test]
+fn shapes_never_rule_out_similar_words() {
+    let words: Vec<_> = pairs()
+        .iter()
+        .flat_map(|(one, other, _)| [one, other])
+        .flat_map(|name| Name::new(name).spans)
+        .collect();
+    let mut seed = 1_usize;
+    let mut below = |bound: usize| {
+        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (seed >> 33) % bound
+    };
+    let mut similar = 0;
+    for word in words.iter().cycle().take(10_000) {
+        let mut text = word.spelling.text.clone();
+        for _ in 0..=below(3) {
+            let (at, letter) = (below(text.len() + 1), below(26));
+            let removed = at..text.len().min(at + below(2));
+            text.replace_range(removed, &"abcdefghijklmnopqrstuvwxyz"[letter..letter + below(2)]);
+        }
+        let edited = Spelling::new(text, below(8) == 0, false);
+        if word.spelling.similarity(&edited).is_some() {
+            similar += 1;
+            assert!(
+                word.spelling.shape.may_be_similar(edited.shape),
+                "{} / {}",
+                word.spelling.text,
+                edited.text
+            );
+        }
+    }
+    assert!(similar > 3_000, "{similar}");
 }
 
 #[test]
@@ -144,6 +216,7 @@ fn payee_is_verified() {
     assert_eq!(verify_payee("Z. Mueller", "Zoë Müller"), PayeeMatch::CloseMatch);
     assert_eq!(verify_payee("Northwind Trading", "Northwind Trading Ltd"), PayeeMatch::CloseMatch);
     assert_eq!(verify_payee("Max Müller", "Zoë Müller"), PayeeMatch::NoMatch);
+    assert_eq!(verify_payee("王伟", "王薇"), PayeeMatch::CloseMatch);
     assert_eq!(verify_payee("", ""), PayeeMatch::NoMatch);
 }
 

@@ -1,0 +1,173 @@
+//! Finds the listed names that can match a name, without scoring the others.
+//!
+//! The index maps each key of a spelling to the listed spans that have it, and each span to the names in which it
+//! occurs. A search marks the words of both names that have a similar word in the other. A listed name is a candidate if
+//! one side has two marked significant words, if neither has an unmarked one, or if an initial can stand for a word. No
+//! other pair reaches [`MATCH_SCORE`](crate::MATCH_SCORE).
+
+use crate::matcher::span_similarity;
+use crate::name::{Name, WordSpan};
+use crate::spelling::{SoundShape, key_of};
+use std::collections::HashMap;
+
+/// The number of words after which a [`SearchMemory`] forgets them, which bounds its size.
+const REMEMBERED_WORDS_MAX: usize = 250_000;
+/// Longer joined words rarely recur, and few listed spans have their keys.
+const REMEMBERED_JOINED_LETTERS_MAX: usize = 10;
+
+/// A spelling that occurs in the lists.
+struct IndexedSpan {
+    span: WordSpan,
+    /// The position of each name that has it, with the words that it covers there.
+    occurrences: Vec<(usize, u32)>,
+}
+
+/// Positions in the table of spans, by key. The shapes rule out most of them without a visit to the table.
+type SpansByKey = HashMap<u64, Vec<(usize, SoundShape)>>;
+
+/// What the selection of candidates needs to know about a name. It is small, so that a search stays in the CPU's cache.
+#[derive(Clone, Copy)]
+struct NameOutline {
+    significant: u32,
+    /// A set of the letters with which the words begin.
+    first_letters: u32,
+    /// The same for the words that can be initials.
+    initials: u32,
+}
+
+impl NameOutline {
+    fn of(name: &Name) -> Self {
+        let add = |set: u32, word: &WordSpan| {
+            set | word.spelling.text.bytes().next().map_or(0, |letter| 1 << (letter % 32))
+        };
+        Self {
+            significant: name.significant,
+            first_letters: name.words().iter().fold(0, add),
+            initials: name.words().iter().filter(|word| word.is_initials()).fold(0, add),
+        }
+    }
+
+    /// Returns whether two names can match if only the marked words have a similar word in the other name.
+    fn can_match(self, marked: u32, other: Self, other_marked: u32) -> bool {
+        let has_two = |words: u32| words & words.wrapping_sub(1) != 0;
+        has_two(self.significant & marked)
+            || has_two(other.significant & other_marked)
+            || (self.significant & !marked) | (other.significant & !other_marked) == 0
+            || (self.initials & other.first_letters) | (other.initials & self.first_letters) != 0
+    }
+}
+
+/// Memory that consecutive searches of one index share.
+#[derive(Default)]
+pub(crate) struct SearchMemory {
+    /// The listed spans that are similar to each span seen so far, by whether it is a single word and lacks vowels.
+    similar_spans: [[HashMap<String, Vec<usize>>; 2]; 2],
+    /// For each listed name, the marked words of the searched name and its own. All are zero between searches.
+    marked: Vec<[u32; 2]>,
+    /// The listed names that have marked words.
+    touched: Vec<usize>,
+}
+
+/// An index of names.
+#[derive(Default)]
+pub(crate) struct NameIndex {
+    outlines: Vec<NameOutline>,
+    spans: Vec<IndexedSpan>,
+    by_variant_group: HashMap<&'static str, Vec<usize>>,
+    single_by_key: SpansByKey,
+    joined_by_key: SpansByKey,
+    joined_by_text: HashMap<u64, Vec<usize>>,
+}
+
+impl NameIndex {
+    pub(crate) fn new<'a>(names: impl Iterator<Item = &'a Name>) -> Self {
+        let (mut index, mut known) = (Self::default(), HashMap::new());
+        for (position, name) in names.enumerate() {
+            index.outlines.push(NameOutline::of(name));
+            for span in &name.spans {
+                let identity =
+                    (&span.spelling.text, span.spelling.lacks_vowels, span.words.is_power_of_two());
+                let span_position = *known.entry(identity).or_insert_with(|| index.add_span(span));
+                index.spans[span_position].occurrences.push((position, span.words));
+            }
+        }
+        index
+    }
+
+    fn add_span(&mut self, span: &WordSpan) -> usize {
+        let position = self.spans.len();
+        let by_key = if span.words.is_power_of_two() {
+            &mut self.single_by_key
+        } else {
+            self.joined_by_text.entry(key_of(span.spelling.text.as_bytes())).or_default().push(position);
+            &mut self.joined_by_key
+        };
+        for key in span.spelling.keys() {
+            by_key.entry(*key).or_default().push((position, span.spelling.shape));
+        }
+        if let Some(group) = span.variant_group {
+            self.by_variant_group.entry(group).or_default().push(position);
+        }
+        self.spans.push(IndexedSpan { span: span.clone(), occurrences: Vec::new() });
+        position
+    }
+
+    fn similar_spans(&self, span: &WordSpan) -> Vec<usize> {
+        let variants = span.variant_group.and_then(|group| self.by_variant_group.get(group));
+        let mut found = variants.cloned().unwrap_or_default();
+        let tables = [&self.single_by_key, &self.joined_by_key];
+        for table in &tables[..=usize::from(span.words.is_power_of_two())] {
+            let listed = span.spelling.keys().iter().filter_map(|key| table.get(key)).flatten();
+            let may_be_similar = listed.filter(|(_, shape)| span.spelling.shape.may_be_similar(*shape));
+            found.extend(may_be_similar.map(|(position, _)| position));
+        }
+        if !span.words.is_power_of_two() {
+            found.extend(
+                self.joined_by_text.get(&key_of(span.spelling.text.as_bytes())).into_iter().flatten(),
+            );
+        }
+        found.sort_unstable();
+        found.dedup();
+        found.retain(|position| span_similarity(span, &self.spans[*position].span).is_some());
+        found
+    }
+
+    /// Returns the positions of the names that can match, in ascending order.
+    pub(crate) fn candidates(&self, name: &Name, memory: &mut SearchMemory) -> Vec<usize> {
+        let SearchMemory { similar_spans, marked, touched } = memory;
+        marked.resize(self.outlines.len(), [0; 2]);
+        for span in &name.spans {
+            let is_single = span.words.is_power_of_two();
+            let remembered =
+                &mut similar_spans[usize::from(is_single)][usize::from(span.spelling.lacks_vowels)];
+            let mut mark = |similar: &[usize]| {
+                for (listed, words) in similar.iter().flat_map(|position| &self.spans[*position].occurrences)
+                {
+                    let [own, theirs] = &mut marked[*listed];
+                    if *own == 0 {
+                        touched.push(*listed);
+                    }
+                    (*own, *theirs) = (*own | span.words, *theirs | words);
+                }
+            };
+            if !is_single && span.spelling.text.len() > REMEMBERED_JOINED_LETTERS_MAX {
+                mark(&self.similar_spans(span));
+            } else if let Some(similar) = remembered.get(&span.spelling.text) {
+                mark(similar);
+            } else {
+                if remembered.len() == REMEMBERED_WORDS_MAX {
+                    remembered.clear();
+                }
+                mark(remembered.entry(span.spelling.text.clone()).or_insert(self.similar_spans(span)));
+            }
+        }
+        let outline = NameOutline::of(name);
+        let can_match = |listed: &usize| {
+            let [own, theirs] = std::mem::take(&mut marked[*listed]);
+            outline.can_match(own, self.outlines[*listed], theirs)
+        };
+        let mut candidates: Vec<usize> = touched.drain(..).filter(can_match).collect();
+        candidates.sort_unstable();
+        candidates
+    }
+}
