@@ -36,7 +36,7 @@ use config::ProgrammeId;
 use fen_book::AccountId;
 use fen_connection::Connection;
 use fen_terms::Currency;
-use history::History;
+use history::TransactionHistory;
 use message::{MessageRequest, format_amount};
 use registry::{BankAccounts, Card};
 use serde::Deserialize;

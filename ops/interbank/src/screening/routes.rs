@@ -1,7 +1,7 @@
 //! The HTTP routes for lists, cases and Verification of Payee, and the requests that the commands send to them.
 
 use super::arguments::ScreeningAction;
-use super::cases::Decision;
+use super::cases::CaseDecision;
 use super::{ApiError, ApiRequest, Screening, lock};
 use crate::record_log::customer_of;
 use fen_book::AccountFlags;
