@@ -66,6 +66,8 @@ struct TwoSiteRun {
     recovery_point_ms: u64,
     /// The standby's most recently reported lag.
     lag_ms: u64,
+    /// The last shard that the operator has added, or 0.
+    added_shard: u32,
 }
 
 /// Returns a real directory for a run's backup and restore.
@@ -145,6 +147,7 @@ impl TwoSiteRun {
             network_heals_at: None,
             recovery_point_ms: 0,
             lag_ms: 0,
+            added_shard: 0,
         }
     }
 

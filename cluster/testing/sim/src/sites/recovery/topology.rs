@@ -70,8 +70,11 @@ impl TwoSiteRun {
 
     /// Waits until the primary has carried out every change.
     pub(super) async fn settle_topology(&mut self) -> Result<(), String> {
+        // If the leader fails right after accepting a split, the other nodes do not know of it until the next election.
+        let added_shard = self.added_shard;
         let is_settled = |directory: Arc<Directory>| {
-            directory.shard_split.is_none()
+            directory.next_shard() > added_shard
+                && directory.shard_split.is_none()
                 && directory.leaving.is_empty()
                 && directory.shards.iter().all(|shard| shard.holders.len() == shard.wanted.len())
         };
@@ -134,6 +137,7 @@ impl TwoSiteRun {
             Cluster::add_shard(gateway, Request::new(request.clone())).await.map(drop)
         })
         .await?;
+        self.added_shard = group;
         Ok(group)
     }
 
