@@ -78,7 +78,7 @@ fn schedules(criterion: &mut Criterion) {
         });
         group.bench_function(BenchmarkId::new("either", name), |bencher| {
             bencher.iter(over_successive_loans(|k| {
-                drop(black_box(schedule(&terms_of_loan(k)).expect("a schedule")))
+                drop(black_box(schedule(&terms_of_loan(k)).expect("a schedule")));
             }));
         });
         group.bench_function(BenchmarkId::new("exact", name), |bencher| {
