@@ -381,7 +381,7 @@ fn takings_loan_appears_wherever_loans_do() {
     std::fs::write(&product, "id = '120'\nledger = 156\n").unwrap();
     fixture.run_ok(&format!("product {}", text(&product)));
     fixture.run_ok(
-        "takings disburse 1002 1000.00 --product 120 --fee 140.00 --share 13 --final 2027-03-01 --id 400",
+        "takings disburse 1002 1000.00 --product 120 --fee 140.00 --share 13 --final 2027-03-01 --minimum 10.00 --id 400",
     );
     fixture.run_ok("pay 1002 1 1000.00");
     for command in ["loan 400", "loan list 1002", "customer 1002"] {
@@ -392,4 +392,8 @@ fn takings_loan_appears_wherever_loans_do() {
         let (exit, printed) = fixture.try_run(command);
         assert!(exit == 1 && printed.contains(reason), "{command}: {exit} {printed}");
     }
+    // Sales that cover the minimum take the loan off the list of dues.
+    assert!(fixture.run_ok("collections due --days 40").contains("10.00 CNY"));
+    fixture.run_ok("pay 1 1002 100.00");
+    assert!(!fixture.run_ok("collections due --days 40").contains("400"));
 }

@@ -74,7 +74,7 @@ fn reprice(
     let pricing = &mut product.pricing;
     match (basis.as_str(), pricing.floating) {
         (REFERENCE, Some(floating)) => {
-            pricing.floating = Some(Floating { reference: percent, from: day, ..floating })
+            pricing.floating = Some(Floating { reference: percent, from: day, ..floating });
         }
         ("year", None) => pricing.repricing = Some(Repricing { rate: Rate::annual(percent), from: day }),
         ("day", None) => pricing.repricing = Some(Repricing { rate: Rate::daily(percent), from: day }),

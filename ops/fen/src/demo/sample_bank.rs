@@ -312,6 +312,9 @@ impl Bank<'_> {
             "pledge_collateral",
             &|_, account, loan| json!({"account_id": account, "loan_id": loan, "collateral_id": "1", "amount": "1200000"}),
         )?;
+        let policy =
+            json!({"product_id": TAKINGS_PRODUCT, "guarantee_weight": "100", "collateral_weight": "50"});
+        self.execute("set_cover_policy", &[policy])?;
         let withdrawals: Vec<Transfer> = vendors
             .iter()
             .map(|vendor| payment(self.new_id(), vendor.account(), CASH.0, 3_000_000))

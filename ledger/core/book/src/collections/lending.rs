@@ -19,6 +19,15 @@ pub(super) enum LoanRef {
     Takings(LoanKey),
 }
 
+/// The properties by which a list selects and orders an open loan.
+#[derive(Clone, Copy)]
+pub(super) struct OpenLoan {
+    pub(super) at: LoanRef,
+    pub(super) id: LoanId,
+    pub(super) principal: Money,
+    pub(super) first_unpaid_on: Day,
+}
+
 /// The loans of a book.
 #[derive(Clone, Copy)]
 pub(crate) struct AllLoans<'a> {
@@ -43,9 +52,18 @@ impl AllLoans<'_> {
         self.microfinance.by_id.values().copied().filter(move |key| self.serves(*key))
     }
 
-    /// Returns the served loans that are in memory, which include all open ones.
-    pub(super) fn active(self) -> impl Iterator<Item = LoanRef> {
-        self.loans.register.active_slots().map(LoanRef::Scheduled).chain(self.takings().map(LoanRef::Takings))
+    /// Visits each open loan that this book serves.
+    #[inline]
+    pub(super) fn for_each_open(self, mut visit: impl FnMut(OpenLoan)) {
+        self.loans.for_each_open(|slot, id, principal, first_unpaid_on| {
+            visit(OpenLoan { at: LoanRef::Scheduled(slot), id, principal, first_unpaid_on });
+        });
+        for at in self.takings().map(LoanRef::Takings) {
+            if let Some(first_unpaid_on) = self.first_unpaid_on(at) {
+                let (id, principal) = self.id_and_principal(at);
+                visit(OpenLoan { at, id, principal, first_unpaid_on });
+            }
+        }
     }
 
     /// Returns a loan's id and outstanding principal.

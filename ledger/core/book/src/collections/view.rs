@@ -3,7 +3,7 @@
 //! A list is one scan of the loan records that keeps only the best candidates for the page. Amounts that need
 //! a schedule are calculated for that page alone.
 
-use super::lending::{AllLoans, LoanRef};
+use super::lending::{AllLoans, LoanRef, OpenLoan};
 use super::measures::{LoanTally, Measure, Month, Tallies, month_start};
 use super::register::{Collections, Promise, PromiseState};
 use crate::loan::money::Money;
@@ -280,12 +280,10 @@ impl<'a> CollectionsView<'a> {
         let today = self.book.loans.today();
         let days = i64::from(overdue.days_min.max(1))..=i64::from(overdue.days_max);
         self.page(filter, (after, limit), |loan| {
-            let since = self
-                .book
-                .first_unpaid_on(loan)
-                .filter(|since| days.contains(&i64::from(since.days_until(today))))?;
-            let (id, principal) = self.book.id_and_principal(loan);
-            (principal.get() >= i128::from(overdue.amount_min)).then(|| match overdue.sort {
+            let OpenLoan { id, principal, first_unpaid_on: since, .. } = loan;
+            let is_listed = days.contains(&i64::from(since.days_until(today)))
+                && principal.get() >= i128::from(overdue.amount_min);
+            is_listed.then(|| match overdue.sort {
                 WorkOrder::DaysPastDue => ListCursor::by_date(since, id),
                 WorkOrder::Amount => ListCursor::by_amount(principal.get(), id),
             })
@@ -303,11 +301,12 @@ impl<'a> CollectionsView<'a> {
         let today = self.book.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
         self.page(filter, (after, limit), |loan| {
-            let mut due_on = self.book.first_unpaid_on(loan)?;
-            if due_on < today {
-                due_on = self.book.performance(loan)?.next_due?.0;
+            let mut due_on = loan.first_unpaid_on;
+            // A takings loan's sales may already have covered its next minimum.
+            if due_on < today || matches!(loan.at, LoanRef::Takings(_)) {
+                due_on = self.book.performance(loan.at)?.next_due.filter(|(_, due)| due.is_positive())?.0;
             }
-            (due_on <= last).then(|| ListCursor::by_date(due_on, self.book.id_and_principal(loan).0))
+            (due_on <= last).then(|| ListCursor::by_date(due_on, loan.id))
         })
     }
 
@@ -315,17 +314,20 @@ impl<'a> CollectionsView<'a> {
         self,
         filter: &LoanFilter,
         (after, limit): (Option<ListCursor>, usize),
-        position: impl Fn(LoanRef) -> Option<ListCursor>,
+        position: impl Fn(OpenLoan) -> Option<ListCursor>,
     ) -> CasePage {
         let selection = self.select(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
         // Whenever the candidates fill two pages, the worse half is dropped and its best becomes the bound.
         let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanRef)>::new(), None::<ListCursor>);
-        for loan in self.book.active().filter(|loan| self.is_selected(&selection, *loan)) {
-            let Some(cursor) = position(loan) else { continue };
+        self.book.for_each_open(|open| {
+            let loan = open.at;
+            let Some(cursor) = self.is_selected(&selection, loan).then(|| position(open)).flatten() else {
+                return;
+            };
             total = total.saturating_add(1);
             if after.is_some_and(|after| cursor <= after) {
-                continue;
+                return;
             }
             remaining = remaining.saturating_add(1);
             if bound.is_none_or(|bound| cursor < bound) {
@@ -335,7 +337,7 @@ impl<'a> CollectionsView<'a> {
                     candidates.truncate(limit);
                 }
             }
-        }
+        });
         candidates.sort_unstable();
         candidates.truncate(limit);
         CasePage {

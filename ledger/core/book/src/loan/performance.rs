@@ -3,12 +3,20 @@
 use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::{Money, Parts};
+use super::order::LoanId;
 use super::position::watch_ends;
 use super::register::LoanSlot;
 use super::row::{Row, RowKind};
 use crate::accounts::Accounts;
 use crate::quantity::Timestamp;
 use fen_terms::Day;
+
+/// The number of due dates that a scan remembers. It is a power of two.
+const DUE_DATES_CACHED: usize = 4_096;
+
+/// The agreement, the disbursement date and the settled instalments of a compact loan, which determine its next due
+/// date.
+type DueDateKey = (u32, Day, u16);
 
 /// Whether a loan is part of the portfolio.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -130,6 +138,31 @@ impl Loans {
             Some(compact) => compact.first_unpaid_on(self.register.agreement(slot).ordinary.as_ref()?),
             None => self.register.expanded.get(&slot)?.first_unpaid_on,
         }
+    }
+
+    /// Visits each open loan that this book serves, with its id, its principal and its oldest unpaid date. The
+    /// scan reads each record once, and loans that share their terms and dates share the calendar arithmetic.
+    #[inline]
+    pub(crate) fn for_each_open(&self, mut visit: impl FnMut(LoanSlot, LoanId, Money, Day)) {
+        let mut cache: Vec<Option<(DueDateKey, Option<Day>)>> = vec![None; DUE_DATES_CACHED];
+        let served = self.register.records.resident().filter(|(_, record)| !record.has_moved_away());
+        served.for_each(|(index, record)| {
+            let slot = LoanSlot::try_from(index).expect("a shard holds fewer than 2^32 loans");
+            let unpaid_on = record.compact().map_or_else(
+                || self.first_unpaid_on(slot),
+                |compact| {
+                    let key = (record.agreement, compact.disbursed_on, compact.settled);
+                    let hash = key.0.wrapping_mul(397).wrapping_add(u32::from(key.2).wrapping_mul(1_021));
+                    let hash = usize::try_from(hash.wrapping_add_signed(key.1.number())).unwrap_or(0);
+                    let entry = &mut cache[hash % DUE_DATES_CACHED];
+                    let cached = entry.filter(|(cached, _)| *cached == key);
+                    entry.insert(cached.unwrap_or_else(|| (key, self.first_unpaid_on(slot)))).1
+                },
+            );
+            if let Some(day) = unpaid_on {
+                visit(slot, record.id, record.owed(), day);
+            }
+        });
     }
 
     /// Returns when a loan's first command was accepted.

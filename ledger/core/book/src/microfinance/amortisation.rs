@@ -27,8 +27,10 @@ pub(crate) struct Amortisation {
     pub(crate) discount: u64,
 }
 
+/// Multiplies in fixed point. The product always fits, and checking that would slow down every sale.
+#[inline]
 fn multiply(one: u128, other: u128) -> u128 {
-    one.saturating_mul(other).saturating_add(ONE / 2) >> FRACTION_BITS
+    one.wrapping_mul(other).wrapping_add(ONE / 2) >> FRACTION_BITS
 }
 
 /// Returns `v^days` and `v + v^2 + ... + v^days`. Doubling needs no division, so it is precise for low rates.

@@ -286,8 +286,9 @@ impl Microfinance {
     }
 
     fn write_takings(&self, writer: &mut Writer) {
-        writer.map(&self.accounts, |writer, (slot, account)| {
-            writer.u32(slot.get());
+        write_count(writer, self.accounts.values().count());
+        for (slot, account) in self.accounts.numbered() {
+            writer.u32(slot);
             write_count(writer, account.loans.len());
             for loan in &account.loans {
                 write_loan(writer, loan);
@@ -307,7 +308,7 @@ impl Microfinance {
                 write_money(writer, &[refund.amount]);
                 writer.optional(refund.paid_on, Writer::day);
             });
-        });
+        }
     }
 
     fn read_takings(&mut self, reader: &mut Reader<'_>) -> Option<()> {
@@ -316,7 +317,7 @@ impl Microfinance {
             for _ in 0..reader.u32()? {
                 self.add_loan(slot, read_loan(reader)?);
             }
-            let account = self.accounts.get_mut(&slot)?;
+            let account = self.accounts.get_mut(slot)?;
             let loans = account.loans.len();
             for _ in 0..reader.u32()? {
                 account.intervals.push(Interval {

@@ -17,10 +17,35 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The location of a takings loan: its account and its index there.
 pub(crate) type LoanKey = (AccountSlot, usize);
 
+/// The accounts with takings loans, indexed by slot, because a sale reads its account several times.
+#[derive(Default, PartialEq, Eq, Debug)]
+pub(crate) struct TakingsAccounts(Vec<Option<Box<TakingsAccount>>>);
+
+impl TakingsAccounts {
+    #[inline]
+    fn get(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
+        self.0.get(slot_to_index(slot))?.as_deref()
+    }
+
+    #[inline]
+    pub(crate) fn get_mut(&mut self, slot: AccountSlot) -> Option<&mut TakingsAccount> {
+        self.0.get_mut(slot_to_index(slot))?.as_deref_mut()
+    }
+
+    /// Iterates over the accounts with their slot numbers, in order.
+    pub(crate) fn numbered(&self) -> impl Iterator<Item = (u32, &TakingsAccount)> {
+        (0..=u32::MAX).zip(&self.0).filter_map(|(slot, account)| Some((slot, account.as_deref()?)))
+    }
+
+    pub(crate) fn values(&self) -> impl Iterator<Item = &TakingsAccount> {
+        self.numbered().map(|(_, account)| account)
+    }
+}
+
 /// The takings loans and the security of a book.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub struct Microfinance {
-    pub(crate) accounts: BTreeMap<AccountSlot, TakingsAccount>,
+    pub(crate) accounts: TakingsAccounts,
     pub(crate) secured: BTreeMap<LoanId, LoanSecurity>,
     pub(crate) collateral: BTreeMap<ItemKey, Collateral>,
     /// The groups, by their leader's account.
@@ -58,15 +83,15 @@ impl Microfinance {
     pub(crate) fn account(&self, slot: AccountSlot) -> Option<&TakingsAccount> {
         let index = slot_to_index(slot);
         let is_flagged = (self.flagged.get(index / 64)? >> (index % 64)) & 1 == 1;
-        if is_flagged { self.accounts.get(&slot) } else { None }
+        if is_flagged { self.accounts.get(slot) } else { None }
     }
 
     pub(crate) fn account_mut(&mut self, slot: AccountSlot) -> &mut TakingsAccount {
-        self.accounts.get_mut(&slot).expect("the account of a takings loan is in the register")
+        self.accounts.get_mut(slot).expect("the account of a takings loan is in the register")
     }
 
     pub(crate) fn loan(&self, (slot, index): LoanKey) -> &TakingsLoan {
-        &self.accounts[&slot].loans[index]
+        &self.accounts.get(slot).expect("the account of a takings loan is in the register").loans[index]
     }
 
     /// Returns whether the borrower owes anything on a takings loan of this account.
@@ -81,10 +106,15 @@ impl Microfinance {
             self.flagged.resize((index / 64).saturating_add(1), 0);
         }
         self.flagged[index / 64] |= 1 << (index % 64);
-        let loans = &mut self.accounts.entry(slot).or_default().loans;
+        if self.accounts.0.len() <= index {
+            self.accounts.0.resize_with(index.saturating_add(1), || None);
+        }
+        let loans = &mut self.accounts.0[index].get_or_insert_default().loans;
         let key = (slot, loans.len());
         self.by_id.insert(loan.id, key);
         self.calendar.extend(loan.wakes_on.map(|day| (day, key)));
+        // Most accounts only ever have one loan, and a loan is large.
+        loans.reserve_exact(1);
         loans.push(loan);
         key
     }

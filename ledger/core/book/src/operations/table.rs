@@ -472,7 +472,9 @@ AgreementAction {
     }
     /// Repays a loan's overdue amount from a guarantor's held savings.
     CallGuarantee "call_guarantee" Lend Always {
-        action: microfinance!(CallGuarantee { .. }) | microfinance!(Message { .. }) => 0,
+        action: AgreementAction::Microfinance(
+            MicrofinanceAction::CallGuarantee { .. } | MicrofinanceAction::Message(_)
+        ) => 0,
         area: Microfinance, routing: Account,
         fields: &["id", "loan_id", "guarantor_account_id"],
         example: r#""account_id":1,"loan_id":400,"id":402,"guarantor_account_id":2"#,

@@ -192,7 +192,7 @@ impl Book {
         run::<WithSales<B>>(self, events, shifted, prefetch)
     }
 
-    #[cold]
+    #[inline(never)]
     fn repay_from_sale(&mut self, plan: &TransferPlan) {
         let (slot, sale) = (plan.credit, &plan.record);
         let Some(index) = self.microfinance.account(slot).and_then(TakingsAccount::active) else {
