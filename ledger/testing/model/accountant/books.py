@@ -50,9 +50,9 @@ class Books:
         self.said.append(line)
         self.process.stdin.write(line + "\n")
         self.process.stdin.flush()
-        answer = json.loads(self.process.stdout.readline() or '{"error": "the books have stopped"}')
+        answer = json.loads(self.process.stdout.readline() or '{"error": "the ledger has stopped"}')
         if "error" in answer:
-            raise Wrong(f"{line} is answered {answer}")
+            raise Wrong(f"{line} returned {answer}")
         results: list[Any] = answer["results"]
         return results
 
@@ -64,7 +64,7 @@ class Books:
     def must(self, op: str, **fields: Any) -> None:
         """Executes one event that must succeed."""
         if (status := self.does(op, **fields)) not in ("created", "exists"):
-            raise Wrong(f"{self.said[-1]} is refused: {status}")
+            raise Wrong(f"{self.said[-1]} was rejected: {status}")
 
     def ends_day(self, day: date) -> None:
         """Closes a day, and checks the financial statements if a month ends with it."""

@@ -62,7 +62,7 @@ class Trade:
         self.claims: list[Claim] = []
         self.money = {account: Fraction(0) for account in (DEBTOR, *HOLDERS)}
         self.penalties = Fraction(0)
-        """What the bank got for money that came late."""
+        """The penalty interest that the bank has received."""
         self.payments = 0
         self.id = 100
 

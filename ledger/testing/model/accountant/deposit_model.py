@@ -128,7 +128,7 @@ class Period:
     lines: list[Line]
     before: int
     months: int
-    """So many are charged with it."""
+    """The number of months that are charged with this period."""
     accrued: Fraction
     accrued_cost: Fraction
 
@@ -140,28 +140,28 @@ class Deposit:
     terms: dict[str, Any]
     opened_on: date
     balance: int = 0
-    """All that is there, posted interest included."""
+    """The balance, including posted interest."""
     limit: int = 0
     reserved: int = 0
-    """What is kept for payments to come: nothing else may take it."""
+    """The reserved amount, which other payments cannot use."""
     value_days: defaultdict[date, ValueDay] = field(default_factory=lambda: defaultdict(ValueDay))
-    """Of them all follows what is posted interest that earns nothing."""
+    """The movements from which the non-earning posted interest is derived."""
     taken_back: list[tuple[date, date, int]] = field(default_factory=list)
-    """What payments brought that were taken back, with the days of both: by the later one neither has taken interest."""
+    """Reversed payments, with the days of the payment and its reversal. From the later day on, neither uses up interest."""
     lines: list[Line] = field(default_factory=list)
-    """The days of the present period."""
+    """The days of the current period."""
     before: int = 0
-    """What stood at the end of the day before the period's first."""
+    """The closing balance of the day before the period."""
     interest: int = 0
-    """Posted since it was opened; what being overdrawn has cost is apart."""
+    """The interest posted since opening, excluding overdraft interest."""
     cost: int = 0
     tax: int = 0
     charges: int = 0
     accrued: Fraction = Fraction(0)
-    """Simple interest on what stood at the end of each day since the last posting, which the bank owes; and what it is owed."""
+    """Simple interest on each closing balance since the last posting: payable by the bank, and receivable."""
     accrued_cost: Fraction = Fraction(0)
     due: list[Period] = field(default_factory=list)
-    """Ended periods that are booked on the next day, or wait for room."""
+    """Ended periods that are booked on the next day, or wait for sufficient funds."""
     months: set[tuple[int, int]] = field(default_factory=set)
     """Months that have begun and were not charged yet."""
     charged: set[tuple[int, int]] = field(default_factory=set)
@@ -171,12 +171,12 @@ class Deposit:
     overdrawn_days: dict[tuple[int, int], int] = field(default_factory=dict)
     charged_overdrawn: int = 0
     movements: list[tuple[date, int]] = field(default_factory=list)
-    """All that came and went but interest, by the day from which it counts."""
+    """All movements except interest, by value date."""
     good_later: list[tuple[date, date, int]] = field(default_factory=list)
-    """Money that came on a day and counts from a later one."""
+    """Credits with a value date after their booking date."""
     is_closed: bool = False
     has_waited: bool = False
-    """There was no room for what a period cost when it was due."""
+    """Whether a period's charges could not be paid when they were due."""
 
     def has_room(self, amount: int) -> bool:
         """Returns whether the account can pay this amount."""

@@ -100,7 +100,7 @@ class Action:
     payee: int
     amount: int
     counts: int = 0
-    """So many days later or, below zero, earlier."""
+    """The offset of the value date in days; negative if it is earlier."""
 
 
 @dataclass
@@ -111,7 +111,7 @@ class Reserve:
     payee: int
     amount: int
     transfer: int = 0
-    """Under which id it is; none where it was refused."""
+    """The id of the reservation, if it was accepted."""
 
 
 @dataclass
@@ -127,7 +127,7 @@ class TakeBack:
     """The reversal of a payment from this month or the previous one."""
 
     chance: float
-    """Which one, as a share of those that can be."""
+    """The position of the payment among the reversible ones, as a fraction."""
 
 
 @dataclass
@@ -172,15 +172,15 @@ class Life:
         self.deposits: dict[int, Deposit] = {}
         self.product_of: dict[int, int] = {}
         self.former: list[tuple[int, Deposit]] = []
-        """What accounts were before they were opened again, and under which product."""
+        """The earlier deposits of reopened accounts, with their products."""
         is_next_day = any(terms["posting"].get("booked") == "next_day" for terms in self.products.values())
         ceiling = rng.choice([None, None, 100_000, 1_000_000]) if not is_next_day else None
         self.sweep = None if ceiling is None else (ceiling, rng.randrange(ceiling))
-        """What the first customer keeps on the one account at the end of a day: at most so much, and at least."""
+        """The ceiling and the floor of the first customer's sweep."""
         self.fen = fen
         self.transfer = 0
         self.paid: list[tuple[date, int, Action]] = []
-        """What customers have paid, and when, under which id."""
+        """The customers' payments, with their dates and ids."""
 
     def open(self, books: Books) -> None:
         """Creates the bank's accounts, its products and its customers."""
@@ -294,7 +294,7 @@ class Life:
         paid = Action(action.of.payer, action.of.payee, int(action.of.amount * action.share))
         end = "post_pending_transfer" if paid.amount else "void_pending_transfer"
         if (status := self.create(books, paid, end, pending_id=str(action.of.transfer))) != "created":
-            raise Wrong(f"{day}: {action} is answered {status}")
+            raise Wrong(f"{day}: {action} returned {status}")
         self.deposits[action.of.payer].reserved -= action.of.amount
         if paid.amount:
             self.moves(paid, day)
@@ -366,7 +366,7 @@ class Life:
                 self.moves(action, day)
             return
         if status != "created":
-            raise Wrong(f"{day}: {action} is answered {status}")
+            raise Wrong(f"{day}: {action} returned {status}")
 
     def reopen(self, account: int, day: date) -> None:
         """Reopens a deposit. A month is charged only once, under whichever product. The balance counts as deposited that day,

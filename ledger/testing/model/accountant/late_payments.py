@@ -113,6 +113,6 @@ class LatePayments:
         also, late_loan, late_sums = self.lead(taken, is_late=True)
         about = f"a loan of {self.amount} on {self.first}, {self.stated}, {taken}, {self.terms}"
         same(f"taken late, {about}", {"actions": len(also)}, {"actions": len(taken)})
-        same(f"told late, {about}", late_loan, loan)
+        same(f"backdated, {about}", late_loan, loan)
         names = {name: sums.get(code, 0) for name, code in CODES.items()}
-        same(f"told late, {about}", {name: late_sums.get(code, 0) for name, code in CODES.items()}, names)
+        same(f"backdated, {about}", {name: late_sums.get(code, 0) for name, code in CODES.items()}, names)

@@ -35,11 +35,11 @@ class Row:
     paid: dict[str, int] = field(default_factory=nothing)
     waived: dict[str, int] = field(default_factory=nothing)
     bears: int = 0
-    """The principal that its interest is reckoned on."""
+    """The principal on which its interest is calculated."""
     period_begins: date | None = None
-    """Where that is another day: a prepayment has taken the interest of the days between."""
+    """The start of the period, if a prepayment has already collected the interest of its first days."""
     subsidised: int = 0
-    """What of the interest somebody else pays."""
+    """The part of the interest that a third party pays."""
     late: Fraction = Fraction(0)
     """Interest for lateness."""
     charged: int = 0
@@ -76,7 +76,7 @@ class Loan:
     """Principal, and the first day that does not bear interest on it."""
     overpaid: int = 0
     lost: dict[str, int] | None = None
-    """What was owed when it was written off, but for interest that no bill had asked for."""
+    """The amounts owed at the write-off, excluding unbilled interest."""
     given_up_on: date | None = None
     recovered: int = 0
     sold: tuple[int, int, int] | None = None

@@ -108,7 +108,7 @@ class Portfolio:
         self.shares = Shares(Fraction(funders[0]["share"]) / 100 if funders else Fraction(0))
         self.loans: list[Loan] = []
         self.purses: dict[int, int] = {}
-        """What lies on the borrowers' accounts."""
+        """The balances of the borrowers' accounts."""
         self.event = 1000
         self.transfer = 0
 

@@ -65,7 +65,7 @@ class ValueDays:
         self.count = rng.choice(["act/365", "act/360", "30/360"])
         self.posting = {"every": rng.choice(["month", "month", "quarter"]), "booked": rng.choice(["last_day", "next_day"])}
         self.states = rng.random() < 0.7
-        """Whether the bank's programs state what posted interest lacks, or leave that to the books."""
+        """Whether the client specifies the correction to posted interest, instead of letting the ledger calculate it."""
         self.entries: list[Entry] = []
 
     def postings(self, entries: list[Entry], until: date) -> dict[date, int]:
