@@ -71,7 +71,7 @@ LIVES: dict[str, Callable[[str, int], None]] = {
     "ledger": lambda fen, seed: GeneralLedger(fen, seed).run(),
 }
 ROUND = ["deposits", "loans", "certificates", "value-days", "deposits", "loans", "by-day", "late", "claims", "limits"]
-"""A general ledger takes as long as some ten of these, and comes once in so many rounds."""
+"""The general ledger scenario takes as long as about ten of these, so it runs once in `ROUNDS_A_LEDGER` rounds."""
 ROUNDS_A_LEDGER = 4
 # The scenarios that follow only some rounds, by the number of the round.
 OCCASIONAL = {0: ["ledger"], 3: ["rescheduled"] * 4 + ["workout"] * 4}

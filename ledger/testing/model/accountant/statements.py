@@ -81,7 +81,7 @@ class Statements:
         self.fen, self.ledger = fen, ledger
         self.months: dict[date, tuple[Figures, Figures, int]] = {}
         self.result: Figures = {}
-        """What income and expense came to by the last month's end."""
+        """Cumulative income and expense at the last month-end."""
 
     def look(self, folder: str, last: date, accounts: list[dict[str, Any]]) -> None:
         """Checks the statements at the end of a month against the given accounts."""

@@ -17,7 +17,7 @@
 //! This file has the state and dispatches the events. The rules are in `pay.rs`, `charges.rs`, `overpayment.rs`,
 //! `reschedule.rs`, `restructure.rs` and `losses.rs`.
 //!
-//! Tested against published scenarios of other engines in `tests/lives`.
+//! Tested against published scenarios of other engines in `tests/published_scenarios`.
 
 use super::allocation::InAdvance;
 use super::bullet::BulletInterest;
