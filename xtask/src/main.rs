@@ -161,8 +161,10 @@ fn rustdoc_wrapper() -> PathBuf {
 fn install() -> Result<(), ExitCode> {
     install_kafka_client()?;
     install_browser()?;
-    // The checks of the systemd units and of the Helm chart run these programs.
-    for (program, package) in [("systemd-analyze", "systemd"), ("openssl", "openssl")] {
+    // The checks of the systemd units, the Helm chart and the ISO 20022 messages run these programs.
+    for (program, package) in
+        [("systemd-analyze", "systemd"), ("openssl", "openssl"), ("xmllint", "libxml2-utils")]
+    {
         if command(program).arg("--help").output().is_err() {
             install_packages(&[package])?;
         }
