@@ -18,9 +18,10 @@ use fen_store::wal::{Position, SegmentNumber};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tokio::time::Instant;
 
-/// The age beyond which a write evicts a cached entry.
+/// The age beyond which a write evicts a cached entry, by the runtime's clock, which a simulation controls.
 const CACHE_AGE_MAX: Duration = Duration::from_secs(3);
 /// A cache of this size is too small to be worth evicting by age.
 const CACHE_BYTES_MIN: usize = 1 << 20;
