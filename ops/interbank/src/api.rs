@@ -131,8 +131,11 @@ impl InterbankApi {
         let segments: Vec<&str> = parts.uri.path().split('/').skip(2).collect();
         let (role, is_delegated) = match (parts.method.as_str(), &segments[..]) {
             (_, ["screening", ..]) => (ApiRole::Compliance, true),
-            (_, ["cards", ..]) => (ApiRole::Cards, true),
-            (_, ["payee-verifications"]) => (ApiRole::Payments, true),
+            ("GET", ["cards", ..]) | (_, ["cards", "messages"] | ["cards", _, "block"]) => {
+                (ApiRole::Cards, true)
+            }
+            // A card processor must not choose the accounts that it can debit.
+            (_, ["cards", ..] | ["payee-verifications"]) => (ApiRole::Payments, true),
             ("GET", _) => (ApiRole::Viewer, false),
             _ => (ApiRole::Payments, false),
         };
@@ -151,7 +154,7 @@ impl InterbankApi {
         let task = tokio::task::spawn_blocking(move || {
             let path = uri.path_and_query().map_or("", |path| path.as_str());
             let request = ApiRequest { method: method.as_str(), path, body: &body, caller: &caller };
-            let (table, result) = if role == ApiRole::Cards {
+            let (table, result) = if path.starts_with("/v1/cards") {
                 ("cards", services.cards.as_ref().map(|cards| cards.handle(&request)))
             } else {
                 ("screening", services.engine.screening.as_ref().map(|screening| screening.handle(&request)))

@@ -10,9 +10,9 @@ use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
 use crate::payment::{PaymentReason, PaymentRecord, signed};
+use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, LoanId, Transfer,
-    TransferFlags,
+    Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,8 +1,9 @@
 //! The calls of the client API that payments use. Tests implement them on an embedded ledger that fails on demand.
 
 use fen_api::{Client, ClientError};
+use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LoanId, Outcome, Transfer, TransferId,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, Outcome, Transfer, TransferId,
 };
 use std::pin::Pin;
 

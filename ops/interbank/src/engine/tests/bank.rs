@@ -10,9 +10,10 @@ use crate::ledger_client::{LedgerCall, LedgerClient};
 use crate::payment::{PaymentParty, PaymentRecord, now_ms, signed, timestamp};
 use crate::store::PaymentStore;
 use fen_api::ClientError;
+use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, LoanId, Outcome, Timestamp,
-    Transfer, TransferId,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, Outcome, Timestamp, Transfer,
+    TransferId,
 };
 use fen_connection::Connection;
 use fen_ledger::Ledger;
