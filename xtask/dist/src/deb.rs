@@ -42,7 +42,9 @@ fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageEr
     let libc = libc_version(&program.bytes)
         .map(|(major, minor)| format!(" (>= {major}.{minor})"))
         .unwrap_or_default();
-    let uses_kafka = libraries(&release.relay)?.iter().any(|library| library.contains("librdkafka"));
+    let uses_kafka = libraries(&release.program.with_file_name("fen-relay"))?
+        .iter()
+        .any(|library| library.contains("librdkafka"));
     let kafka = if uses_kafka { ", librdkafka1" } else { "" };
     // `postinst` calls useradd from passwd, and fen.service reloads with kill from procps.
     Ok(format!(

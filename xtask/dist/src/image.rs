@@ -34,8 +34,12 @@ fn layer(release: &Release, files: &[PackageFile]) -> Result<Vec<u8>, PackageErr
     for file in files.iter().filter(is_included) {
         layer.add_file(&file.path, file.mode, &file.bytes)?;
     }
+    let beside = |name| libraries(&release.program.with_file_name(name));
     let all: BTreeSet<String> =
-        libraries(&release.program)?.into_iter().chain(libraries(&release.relay)?).collect();
+        [libraries(&release.program)?, beside("fen-interbank")?, beside("fen-relay")?]
+            .into_iter()
+            .flatten()
+            .collect();
     for library in all {
         layer.add_file(library.trim_start_matches('/'), 0o755, &std::fs::read(&library)?)?;
     }
