@@ -80,6 +80,11 @@ impl Loans {
             let sequence = loan.events.last().map_or(0, |event| event.sequence.saturating_add(1));
             let (id, kind) = (bank_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
             loan.push_event(Event { id, effective_on, sequence, kind }, self.behaviour);
+            if loan.contract.behaviour.recalculates_subsidy_on_reschedule()
+                && let Ok(room) = self.subsidy_room(loan, self.product_of(loan), effective_on)
+            {
+                loan.contract.subsidy_room = room;
+            }
         }
     }
 
