@@ -10,7 +10,6 @@ use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
 use crate::payment::{PaymentReason, PaymentRecord, signed};
-use fen_book::loan::order::LoanId;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags,
 };
@@ -97,7 +96,7 @@ impl SchemeLedger {
         if id == 0 || id == u128::MAX {
             return Ok(None);
         }
-        let Some(text) = self.client.lookup_loans(&[LoanId::new(id)]).await?.pop().flatten() else {
+        let Some(text) = self.client.lookup_loans(&[id]).await?.pop().flatten() else {
             return Ok(None);
         };
         let facts = serde_json::from_str(&text).ok().and_then(|loan: LoanFields| {

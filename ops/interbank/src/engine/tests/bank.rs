@@ -141,7 +141,7 @@ impl SchemeBank {
     }
 
     pub(super) fn loan(&self, id: u128) -> Value {
-        serde_json::to_value(self.ledger.ledger.loan(LoanId::new(id)).unwrap()).unwrap()
+        serde_json::to_value(self.ledger.ledger.loan(id).unwrap()).unwrap()
     }
 
     pub(super) fn failure_points(&self) -> usize {
