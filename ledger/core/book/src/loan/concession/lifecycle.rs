@@ -41,11 +41,11 @@ impl LoanLifecycle<'_> {
         }
         self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
         if rest.is_positive() {
-            if kind == DebtKind::Interest {
+            if kind == DebtKind::Interest || rest > self.outstanding().principal {
                 return Err(LoanStatus::ExceedsOwed);
             }
             // Advance payments may already cover the rest, and would then pay interest that is never earned.
-            if rest <= self.principal_in_advance(on) && rest >= self.payoff(on) {
+            if rest >= self.payoff(on) {
                 return Err(LoanStatus::WaiverMustLeavePrincipal);
             }
             self.amend(effect, |state| state.waive_future_principal(rest, on))?;
