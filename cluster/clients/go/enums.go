@@ -157,7 +157,6 @@ const (
 	AgreementStatusTooManySecurities                               AgreementStatus = "too_many_securities"
 	AgreementStatusNothingOverdue                                  AgreementStatus = "nothing_overdue"
 	AgreementStatusNothingToCall                                   AgreementStatus = "nothing_to_call"
-	AgreementStatusPartyOnAnotherShard                             AgreementStatus = "party_on_another_shard"
 	AgreementStatusCollateralNotFound                              AgreementStatus = "collateral_not_found"
 	AgreementStatusCollateralOverPledged                           AgreementStatus = "collateral_over_pledged"
 	AgreementStatusCollateralHasDifferentKind                      AgreementStatus = "collateral_has_different_kind"

@@ -1730,6 +1730,9 @@ type Loan struct {
 	// The date of the last change of the rate.
 	RateSince *Date `json:"rate_since,omitempty"`
 
+	// The amount that the borrower of a written-off loan still owes.
+	Recoverable *BigAmount `json:"recoverable,omitempty"`
+
 	Recovered *BigAmount `json:"recovered,omitempty"`
 
 	// The reference of a floating rate, in percent a year.

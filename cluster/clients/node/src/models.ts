@@ -137,7 +137,6 @@ export const AgreementStatus = {
   too_many_securities: "too_many_securities",
   nothing_overdue: "nothing_overdue",
   nothing_to_call: "nothing_to_call",
-  party_on_another_shard: "party_on_another_shard",
   collateral_not_found: "collateral_not_found",
   collateral_over_pledged: "collateral_over_pledged",
   collateral_has_different_kind: "collateral_has_different_kind",
@@ -2440,6 +2439,8 @@ export interface Loan {
   rate_per?: RatePer | null;
   /** The date of the last change of the rate. */
   rate_since?: IsoDate | null;
+  /** The amount that the borrower of a written-off loan still owes. */
+  recoverable?: bigint | null;
   recovered?: bigint | null;
   /** The reference of a floating rate, in percent a year. */
   reference_rate?: Decimal | null;

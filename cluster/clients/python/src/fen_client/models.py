@@ -148,7 +148,6 @@ class AgreementStatus(OpenEnum):
     TOO_MANY_SECURITIES = "too_many_securities"
     NOTHING_OVERDUE = "nothing_overdue"
     NOTHING_TO_CALL = "nothing_to_call"
-    PARTY_ON_ANOTHER_SHARD = "party_on_another_shard"
     COLLATERAL_NOT_FOUND = "collateral_not_found"
     COLLATERAL_OVER_PLEDGED = "collateral_over_pledged"
     COLLATERAL_HAS_DIFFERENT_KIND = "collateral_has_different_kind"
@@ -2500,6 +2499,8 @@ class Loan:
     rate_per: RatePer | None = None
     rate_since: datetime.date | None = None
     """The date of the last change of the rate."""
+    recoverable: Amount | None = None
+    """The amount that the borrower of a written-off loan still owes."""
     recovered: Amount | None = None
     reference_rate: Decimal | None = None
     """The reference of a floating rate, in percent a year."""

@@ -85,7 +85,6 @@ public enum AgreementStatus implements WireEnum {
     TOO_MANY_SECURITIES("too_many_securities"),
     NOTHING_OVERDUE("nothing_overdue"),
     NOTHING_TO_CALL("nothing_to_call"),
-    PARTY_ON_ANOTHER_SHARD("party_on_another_shard"),
     COLLATERAL_NOT_FOUND("collateral_not_found"),
     COLLATERAL_OVER_PLEDGED("collateral_over_pledged"),
     COLLATERAL_HAS_DIFFERENT_KIND("collateral_has_different_kind"),

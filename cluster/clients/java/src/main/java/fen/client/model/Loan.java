@@ -23,6 +23,7 @@ import java.util.List;
  * @param rate May be null.
  * @param ratePer May be null.
  * @param rateSince The date of the last change of the rate. May be null.
+ * @param recoverable The amount that the borrower of a written-off loan still owes. May be null.
  * @param recovered May be null.
  * @param referenceRate The reference of a floating rate, in percent a year. May be null.
  * @param saleGain The price less the carrying amount before provisions. A loss is negative. May be null.
@@ -65,6 +66,7 @@ public record Loan(
         BigDecimal rate,
         @Wire("rate_per") RatePer ratePer,
         @Wire("rate_since") LocalDate rateSince,
+        BigInteger recoverable,
         BigInteger recovered,
         @Wire("reference_rate") BigDecimal referenceRate,
         @Wire("sale_gain") BigInteger saleGain,
