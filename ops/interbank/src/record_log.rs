@@ -4,14 +4,19 @@
 //! append is a compare-and-swap: of two writers that have read the same records, one succeeds and the other gets
 //! [`Appended::Conflict`]. Transfers that are linked to a record are posted with it or not at all.
 //!
-//! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position.
+//! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position once
+//! the accounts are open again, but never so many that readers would miss the next record.
 
-use fen_book::{CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    AccountFlags, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
+};
 use fen_connection::{Connection, ConnectionError};
 use sha2::{Digest as _, Sha256};
 
-/// The number of positions in the first lookup. Most logs are shorter.
-const WINDOW_MIN: u64 = 8;
+/// The number of positions after a record in which the next one must be.
+const GAP_MAX: u64 = 8;
+/// The number of positions in the first lookup. It suffices for most logs.
+const WINDOW_MIN: u64 = 2 * GAP_MAX;
 const WINDOW_MAX: u64 = 4_096;
 
 /// Returns 128 bits of the SHA-256 hash of a list of fields. Stored ids depend on it, so it must never change.
@@ -53,6 +58,7 @@ pub(crate) enum Appended {
 pub(crate) struct RecordLog {
     name: u128,
     customer: u64,
+    /// The position after the last record.
     next: u64,
 }
 
@@ -81,7 +87,7 @@ impl RecordLog {
                     self.next = position + 1;
                 }
             }
-            if self.next < positions.end {
+            if self.next + GAP_MAX <= positions.end {
                 return Ok(records);
             }
             window = WINDOW_MAX.min(4 * window);
@@ -99,30 +105,41 @@ impl RecordLog {
         for transfer in &mut chain[..linked.len()] {
             transfer.flags = transfer.flags.with(TransferFlags::LINKED);
         }
-        loop {
-            chain[0].id = self.id(self.next);
+        let rejected = |reason: &dyn std::fmt::Display| {
+            ConnectionError::Config(format!(
+                "cannot write a record between the accounts {} and {}: {reason}",
+                record.debit_account_id, record.credit_account_id
+            ))
+        };
+        for position in self.next..self.next + GAP_MAX {
+            chain[0].id = self.id(position);
             let outcomes = ledger.create_transfers(&chain)?;
             let cause =
                 outcomes.iter().enumerate().find(|(_, outcome)| outcome.status != Status::LinkedEventFailed);
             match cause.map(|(index, outcome)| (index, outcome.status, outcome.timestamp)) {
                 Some((0, Status::Created, timestamp)) => {
-                    self.next += 1;
+                    self.next = position + 1;
                     return Ok(Appended::Done(timestamp));
                 }
-                Some((0, Status::IdAlreadyFailed, _)) => self.next += 1,
-                Some((0, status, _)) if is_taken(status) => return Ok(Appended::Conflict),
-                Some((0, status, _)) => {
-                    return Err(ConnectionError::Config(format!(
-                        "the ledger rejected a record between the accounts {} and {}: {status}",
-                        record.debit_account_id, record.credit_account_id
-                    )));
+                Some((0, Status::IdAlreadyFailed, _)) => {
+                    let accounts =
+                        ledger.accounts(vec![record.debit_account_id, record.credit_account_id])?;
+                    if accounts
+                        .iter()
+                        .any(|found| found.is_none_or(|account| account.flags.contains(AccountFlags::CLOSED)))
+                    {
+                        return Err(rejected(&"one of them is closed or missing"));
+                    }
                 }
+                Some((0, status, _)) if is_taken(status) => return Ok(Appended::Conflict),
+                Some((0, status, _)) => return Err(rejected(&status)),
                 Some((_, status, _)) => return Ok(Appended::Rejected(status)),
                 None => {
                     return Err(ConnectionError::Unreachable("a chain failed without a cause".to_owned()));
                 }
             }
         }
+        Err(rejected(&"too many earlier records were rejected"))
     }
 }
 

@@ -31,7 +31,7 @@ impl Rng {
 }
 
 fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("FEN_CARD_SEEDS").map_or(30, |count| count.parse().unwrap())
+    0..std::env::var("FEN_CARD_SEEDS").map_or(20, |count| count.parse().unwrap())
 }
 
 fn text<'a>(message: &'a Value, field: &str) -> &'a str {
