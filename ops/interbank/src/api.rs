@@ -152,7 +152,7 @@ impl InterbankApi {
         let (services, method, uri) = (services.clone(), parts.method.clone(), parts.uri.clone());
         let caller = caller.name().to_owned();
         let task = tokio::task::spawn_blocking(move || {
-            let path = uri.path_and_query().map_or("", |path| path.as_str());
+            let path = uri.path_and_query().map_or("", axum::http::uri::PathAndQuery::as_str);
             let request = ApiRequest { method: method.as_str(), path, body: &body, caller: &caller };
             let (table, result) = if path.starts_with("/v1/cards") {
                 ("cards", services.cards.as_ref().map(|cards| cards.handle(&request)))

@@ -132,7 +132,8 @@ impl PaymentEngine {
         let evidence =
             evidence.ok_or_else(|| InterbankError::invalid("evidence", "expected 1 to 1,000 bytes"))?;
         let payment = &mut edit.payment;
-        if if is_settled { payment.state.has_moved() } else { payment.state.is_rejected() } {
+        let is_known = if is_settled { payment.state.has_moved() } else { payment.state.is_rejected() };
+        if is_known {
             return Ok(());
         }
         ensure(payment.state.is_in_doubt(), "the payment is not in doubt")?;

@@ -226,12 +226,12 @@ impl SchemeBank {
         result
     }
 
-    /// Fires the payment's next timer, however far away it is.
+    /// Lets all deadlines pass, and performs the payment's most urgent step.
     pub(super) async fn elapse(&mut self, id: &str) -> PaymentRecord {
         let engine = self.engine().clone();
         let mut edit = engine.open(engine.lookup(id).unwrap().id).await.unwrap();
-        let due_ms = engine.next_timer(&edit.payment).unwrap();
-        assert!(engine.advance(&mut edit, due_ms).unwrap());
+        assert!(engine.next_timer(&edit.payment).is_some());
+        assert!(engine.advance(&mut edit, i64::MAX).unwrap());
         let _completed_below = engine.commit(&mut edit).await;
         drop(edit);
         drop(engine);
