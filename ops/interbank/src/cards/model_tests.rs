@@ -7,9 +7,9 @@ use super::test_bank::{Fault, TestBank, message};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-struct Rng(u64);
+struct MessageRng(u64);
 
-impl Rng {
+impl MessageRng {
     fn below(&mut self, bound: usize) -> usize {
         self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         usize::try_from(self.0 >> 33).unwrap() % bound
@@ -43,7 +43,7 @@ fn euros(value: &Value) -> i64 {
 }
 
 /// Returns the messages of several purchases in a nearly correct order, some of them twice.
-fn deliveries(rng: &mut Rng, cards: &[&str]) -> Vec<Value> {
+fn deliveries(rng: &mut MessageRng, cards: &[&str]) -> Vec<Value> {
     let later = [
         "increment",
         "increment",
@@ -89,7 +89,7 @@ struct Purchase {
 }
 
 #[derive(Default)]
-struct Model {
+struct CardModel {
     balance: i64,
     owed: i64,
     now: u64,
@@ -99,7 +99,7 @@ struct Model {
     seen: BTreeSet<&'static str>,
 }
 
-impl Model {
+impl CardModel {
     fn balances(&self) -> [i64; 4] {
         let sum = |field: fn(&Purchase) -> i64| self.purchases.values().map(field).sum();
         [self.balance, sum(|purchase| purchase.held), self.owed, sum(|purchase| purchase.unpaid)]
@@ -187,8 +187,8 @@ impl Model {
 fn results_and_balances_follow_the_model() {
     let mut seen = BTreeSet::new();
     for seed in seeds() {
-        let (mut rng, bank) = (Rng(seed), TestBank::with_balance(150));
-        let mut model = Model { balance: 150, ..Model::default() };
+        let (mut rng, bank) = (MessageRng(seed), TestBank::with_balance(150));
+        let mut model = CardModel { balance: 150, ..CardModel::default() };
         let messages = deliveries(&mut rng, &["tok_any", "tok_meals"]);
         for (index, message) in messages.iter().enumerate() {
             match rng.below(24) {
@@ -239,7 +239,7 @@ fn results_and_balances_follow_the_model() {
 #[test]
 fn balances_do_not_depend_on_the_order_of_messages() {
     for seed in seeds() {
-        let (mut rng, bank) = (Rng(seed), TestBank::with_balance(10_000));
+        let (mut rng, bank) = (MessageRng(seed), TestBank::with_balance(10_000));
         let mut queue = deliveries(&mut rng, &["tok_any"]);
         queue.retain(|message| message["type"] != "authorise" || message["id"] == "M0");
         let distinct: BTreeMap<String, Value> =
