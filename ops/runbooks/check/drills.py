@@ -287,7 +287,9 @@ def lose_shard(root: Path, last_replica: str) -> None:
     deposit, large = payment(CASH, payer, 50_000), payment(payer, payee, 40_000)
     late, archived = [deposit, large, *business()], bank.status()["groups"][1]["last_index"]
     bank.pay(late)
-    # Only the last replica's checkpoint may have these payments.
+    # Only the last replica's checkpoint may have these payments. It purges no entry before that is archived.
+    if last_replica == "current":
+        await_archive(root)
     while last_replica == "current" and bank.status()["groups"][1]["purged_index"] < archived + 100:
         late += [payment(CASH, payer, 1) for _ in range(100)]
         bank.pay(late[-100:])

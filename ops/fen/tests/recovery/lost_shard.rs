@@ -98,6 +98,18 @@ impl ShardedBank {
         .await;
     }
 
+    /// Waits until everything up to now is archived. Until then a replica keeps the entries that it has purged.
+    async fn await_archived(&self) {
+        let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
+        let now = fen_cluster::backup::RestorePoint::format_time(u64::try_from(now).unwrap());
+        wait_until("the logs are archived", async || {
+            let output = self.nodes.run(&["cluster", "archive", "backup", "--archive", "archive", "--json"]);
+            let span: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+            span["moments"][0]["until"].as_str() > Some(now.as_str())
+        })
+        .await;
+    }
+
     fn archived_log(&self) -> PathBuf {
         self.nodes.directory().join("archive").join(CLUSTER).join("2")
     }
@@ -136,6 +148,7 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
     bank.back_up("first").await;
     bank.pay(1..2, (CASH, payer), 1_000);
     let deposited_at = bank.status()["groups"][2]["last_index"].as_u64().unwrap();
+    bank.await_archived().await;
     bank.pay(1_000..1_300, (CASH, payer), 1);
     wait_until("the log is purged", async || {
         bank.status()["groups"][2]["purged_index"].as_u64() > Some(deposited_at)
