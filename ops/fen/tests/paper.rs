@@ -222,7 +222,8 @@ fn loan_letters_follow_the_product_and_the_state() {
     assert!(bank.csv("rate --loan 7 --from 2026-04-08").contains("is 8 % a year"));
     bank.assert_rejected("rate --loan 7 --from 2026-04-07", "applies from 2026-04-08");
     bank.does("loan write-off 6");
-    bank.assert_rejected("schedule 6", "the debt remains");
+    assert!(bank.csv("schedule 6").contains("does not release you from the debt. You owe 6"));
+    bank.assert_rejected("reminder 6", "the debt remains");
 }
 
 #[test]

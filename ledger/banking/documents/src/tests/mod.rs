@@ -13,10 +13,17 @@ mod steps;
 
 use bank::TestBank;
 use checks::DocumentChecker;
-use steps::random_sequence;
+use steps::{Kind, Step, random_sequence};
 
 fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
-    let (setup, steps) = random_sequence(seed);
+    let (setup, mut steps) = random_sequence(seed);
+    // Few sequences end in a loss by chance.
+    let ending: &[Kind] = match seed % 8 {
+        0 => &[Kind::WriteOff],
+        1 => &[Kind::ChargeOff, Kind::Wait(40), Kind::WriteOff],
+        _ => &[],
+    };
+    steps.extend(ending.iter().map(|kind| Step::of(*kind, seed)));
     // Half of the borrowers keep some money in their account, from which day-end can collect.
     let kept = if seed.is_multiple_of(2) { 0 } else { setup.amount / 5 };
     let mut bank = TestBank::disburse(&setup, kept);
