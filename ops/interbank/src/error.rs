@@ -7,7 +7,7 @@ use thiserror::Error;
 
 /// A failed request, or the reason that the program stopped. A rejected payment is a status, not an error.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub enum InterbankError {
+pub(crate) enum InterbankError {
     /// The configuration, an argument or a request is invalid.
     #[error("{0}")]
     Invalid(String),
@@ -40,7 +40,7 @@ impl InterbankError {
     }
 
     /// Returns the HTTP status and the stable code.
-    pub const fn code(&self) -> (u16, &'static str) {
+    pub(crate) const fn code(&self) -> (u16, &'static str) {
         match self {
             Self::Invalid(_) => (422, "invalid_request"),
             Self::Unauthenticated(_) => (401, "unauthenticated"),
@@ -64,7 +64,7 @@ impl InterbankError {
     }
 
     /// Returns the process exit code, with the same meanings as for `fen`.
-    pub const fn exit_code(&self) -> u8 {
+    pub(crate) const fn exit_code(&self) -> u8 {
         match self {
             Self::Unauthenticated(_) | Self::Forbidden(_) | Self::NotFound(_) | Self::Conflict(_) => 1,
             Self::Invalid(_) => 2,

@@ -8,7 +8,7 @@ use crate::error::InterbankError;
 use crate::iso::{self, Body, Kind, StatusCode};
 use crate::payment::{PaymentRecord, RecallStatus};
 use crate::store::StoreTable;
-use bank::{ANN, CASH, IN_DOUBT, SETTLEMENT, SUSPENSE, SchemeBank, euros};
+use bank::{ANN, CASH, IN_DOUBT, SETTLEMENT, SUSPENSE, SchemeBank, WriteFailure, euros};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -36,9 +36,9 @@ fn lend(bank: &SchemeBank) {
         "amount": "50000", "effective_on": "2026-01-05"}));
 }
 
-/// Takes payments through every kind of posting, and returns the number of points at which the ledger could fail.
-async fn day_of_payments(fails_at: Option<usize>) -> usize {
-    let mut bank = SchemeBank::new("", fails_at).await;
+/// Takes payments through every kind of posting, and returns the number of attempts to write to the ledger.
+async fn day_of_payments(failure: Option<WriteFailure>) -> usize {
+    let mut bank = SchemeBank::new("", failure).await;
     lend(&bank);
     bank.pay("settles", "100.00").await;
     bank.report("settles", None).await;
@@ -64,26 +64,17 @@ async fn day_of_payments(fails_at: Option<usize>) -> usize {
 
     let paid = 10_000 + 1_000 + 20_000 - 4_000;
     let expected = [(150_000 - paid, 0), (paid - 3_000, 0), (0, 0), (0, 0)];
-    assert_eq!(
-        [ANN, SETTLEMENT, IN_DOUBT, SUSPENSE].map(|id| bank.balance(id)),
-        expected,
-        "failure at {fails_at:?}"
-    );
-    assert_eq!(bank.loan(5)["payoff"], "47000", "failure at {fails_at:?}");
-    assert_eq!(
-        [Kind::Transfer, Kind::Return].map(|kind| sent(&mut bank, kind)),
-        [4, 1],
-        "failure at {fails_at:?}"
-    );
-    bank.failure_points()
+    assert_eq!([ANN, SETTLEMENT, IN_DOUBT, SUSPENSE].map(|id| bank.balance(id)), expected, "{failure:?}");
+    assert_eq!(bank.loan(5)["payoff"], "47000", "{failure:?}");
+    assert_eq!([Kind::Transfer, Kind::Return].map(|kind| sent(&mut bank, kind)), [4, 1], "{failure:?}");
+    bank.writes()
 }
 
 #[tokio::test]
 async fn restart_before_or_after_any_posting_changes_no_balance() {
-    let points = day_of_payments(None).await;
-    assert!(points > 40, "{points}");
-    for point in 0..points {
-        day_of_payments(Some(point)).await;
+    assert_eq!(day_of_payments(None).await, 25);
+    for failure in [WriteFailure::BeforeItIsApplied, WriteFailure::AfterItIsApplied] {
+        assert_eq!(day_of_payments(Some(failure)).await, 50);
     }
 }
 

@@ -36,18 +36,27 @@ pub(super) fn iban(account: u128) -> String {
     format!("DE{:02}{bban}", 98 - format!("{bban}131400").parse::<u128>().unwrap() % 97)
 }
 
-/// An embedded ledger with one write that fails. Each write has two points of failure: before and after it is applied.
+/// When the first attempt of each write fails.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum WriteFailure {
+    BeforeItIsApplied,
+    AfterItIsApplied,
+}
+
+/// An embedded ledger in which every other write can fail.
 #[derive(Clone)]
 struct FailingLedger {
     ledger: Arc<dyn Connection>,
-    points: Arc<AtomicUsize>,
-    fails_at: Option<usize>,
+    writes: Arc<AtomicUsize>,
+    failure: Option<WriteFailure>,
 }
 
 impl FailingLedger {
     fn write<'a, T: Send + 'a>(&self, apply: impl FnOnce() -> T) -> LedgerCall<'a, T> {
-        let fails = || Some(self.points.fetch_add(1, Ordering::Relaxed)) == self.fails_at;
-        let result = if fails() { None } else { Some(apply()).filter(|_| !fails()) };
+        let is_first_attempt = self.writes.fetch_add(1, Ordering::Relaxed).is_multiple_of(2);
+        let failure = self.failure.filter(|_| is_first_attempt);
+        let result =
+            (failure != Some(WriteFailure::BeforeItIsApplied)).then(apply).filter(|_| failure.is_none());
         Box::pin(async { result.ok_or(ClientError::Garbled("injected failure")) })
     }
 }
@@ -92,12 +101,13 @@ pub(super) struct SchemeBank {
     config: InterbankConfig,
     running: Option<(Arc<PaymentEngine>, UnboundedReceiver<OutboundMessage>)>,
     sent: Vec<iso::Message>,
+    starts: u32,
     _directory: TempDir,
 }
 
 impl SchemeBank {
     /// Starts a bank in SEPA Instant where Ann has 1,000.00.
-    pub(super) async fn new(settings: &str, fails_at: Option<usize>) -> Self {
+    pub(super) async fn new(settings: &str, failure: Option<WriteFailure>) -> Self {
         let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)));
         let directory = tempfile::tempdir().unwrap();
         let config = format!(
@@ -106,8 +116,9 @@ impl SchemeBank {
             accounts = {{ settlement = {SETTLEMENT}, in_doubt = {IN_DOUBT}, suspense = {SUSPENSE} }}"
         );
         let config = InterbankConfig::parse(&config, directory.path()).unwrap();
-        let ledger = FailingLedger { ledger, points: Arc::default(), fails_at };
-        let mut bank = Self { ledger, config, running: None, sent: Vec::new(), _directory: directory };
+        let ledger = FailingLedger { ledger, writes: Arc::default(), failure };
+        let mut bank =
+            Self { ledger, config, running: None, sent: Vec::new(), starts: 0, _directory: directory };
         bank.exec(&json!({"op": "create_accounts", "events": [
             {"id": CASH.to_string(), "ledger": 978, "code": 1},
             {"id": ANN.to_string(), "ledger": 978, "code": 1, "flags": ["debits_must_not_exceed_credits"]},
@@ -144,8 +155,8 @@ impl SchemeBank {
         serde_json::to_value(self.ledger.ledger.loan(id).unwrap()).unwrap()
     }
 
-    pub(super) fn failure_points(&self) -> usize {
-        self.ledger.points.load(Ordering::Relaxed)
+    pub(super) fn writes(&self) -> usize {
+        self.ledger.writes.load(Ordering::Relaxed)
     }
 
     pub(super) fn engine(&self) -> &Arc<PaymentEngine> {
@@ -153,6 +164,8 @@ impl SchemeBank {
     }
 
     pub(super) async fn restart(&mut self) {
+        assert!(self.starts < 100, "the engine makes no progress");
+        self.starts += 1;
         self.running = None;
         let (rules, store) =
             (self.config.rules().unwrap(), PaymentStore::open(&self.config.state).unwrap().unwrap());
@@ -181,9 +194,9 @@ impl SchemeBank {
     /// Returns a payment after completing its action.
     pub(super) async fn payment(&mut self, id: &str) -> PaymentRecord {
         let id = self.engine().lookup(id).unwrap().id;
-        if self.engine().require(id).unwrap().state.action().is_some() {
+        while self.engine().require(id).unwrap().state.action().is_some() {
             self.restart().await;
-            drop(self.engine().open(id).await.unwrap());
+            drop(self.engine().open(id).await);
         }
         self.engine().require(id).unwrap()
     }
@@ -218,12 +231,13 @@ impl SchemeBank {
     ) -> Result<PaymentRecord, InterbankError> {
         let (id, request): (PaymentId, OperationRequest) =
             (self.payment(id).await.id, serde_json::from_value(request).unwrap());
-        let result = self.engine().operate(id, name, &request, user).await;
-        if matches!(result, Err(InterbankError::Unavailable(_))) {
+        loop {
+            let result = self.engine().operate(id, name, &request, user).await;
+            if !matches!(result, Err(InterbankError::Unavailable(_))) {
+                return result;
+            }
             self.restart().await;
-            return self.engine().operate(id, name, &request, user).await;
         }
-        result
     }
 
     /// Lets all deadlines pass, and performs the payment's most urgent step.
@@ -249,9 +263,8 @@ impl SchemeBank {
     }
 
     pub(super) async fn receive_bytes(&mut self, bytes: &[u8]) {
-        if self.engine().process(&ids::hash(bytes), bytes).await.is_err() {
+        while self.engine().process(&ids::hash(bytes), bytes).await.is_err() {
             self.restart().await;
-            self.engine().process(&ids::hash(bytes), bytes).await.unwrap();
         }
     }
 
