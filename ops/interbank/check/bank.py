@@ -229,7 +229,7 @@ roles = ["payments", "compliance"]
                 connection.close()
             self.check_running()
             instance = (instance + 1) % len(self.processes)
-            time.sleep(0.05)
+            time.sleep(0.2)
         raise Failure(f"{method} {path}: no response: {problem}")
 
     def get(self, path: str) -> Any:

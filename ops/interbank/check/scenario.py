@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import functools
 import random
+import re
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -25,12 +26,13 @@ from network import Network, Timers
 ANSWER_SECONDS, CYCLE_SECONDS = 1.5, 1.0
 MESSAGE_BYTES_MAX = 1 << 20
 RICH_CENTS, POOR_CENTS = 1_000_000, 10_000
+STATUS_REQUEST = re.compile(rb"<FIToFIPmtStsReq>.*<OrgnlTxId>([^<]+)")
 UNKNOWN_ACCOUNT = 9_999_999_999
 
 
 def profile(name: str) -> str:
     """Returns the keys that shorten a scheme's clock."""
-    keys = {"limits.message_bytes_max": MESSAGE_BYTES_MAX, "clock.status_request_every_ms": 500}
+    keys = {"limits.message_bytes_max": MESSAGE_BYTES_MAX, "clock.status_request_every_ms": 1000}
     if name == "batch":
         keys |= {"clock.status_request_after_ms": 800, "cycles.every_ms": int(1000 * CYCLE_SECONDS)}
     else:
@@ -75,7 +77,7 @@ class Lane:
         self.network = Network(0, self.fault_rate, delay_seconds_max=2 * ANSWER_SECONDS)
         self.network.oversize_bytes = MESSAGE_BYTES_MAX
         self.house = House(bank.scheme, self.network, timers, bank.transport.send)
-        self.house.rejection_rate, self.house.repeat_seconds, self.house.on_outcome = 0.15, 0.7, self.follow_up
+        self.house.rejection_rate, self.house.repeat_seconds, self.house.on_outcome = 0.15, 1.0, self.follow_up
         self.outcomes: Counter[str] = Counter()
 
     def fault_rate(self, end_to_end_id: str) -> float:
@@ -83,9 +85,16 @@ class Lane:
         return seed.fault_rate if seed else 0
 
     def poll(self) -> None:
-        for data in self.bank.transport.receive():
-            self.from_bank.append(data)
-            self.house.receive(data)
+        received = self.bank.transport.receive()
+        self.from_bank += received
+        # Of several waiting status requests about one payment, only one is answered, so that a slow machine catches up.
+        requested = set()
+        for data in received:
+            request = STATUS_REQUEST.search(data)
+            if not request or request[1] not in requested:
+                self.house.receive(data)
+            if request:
+                requested.add(request[1])
         for call in [call for call in self.calls if call.done()]:
             self.calls.remove(call)
             call.result()

@@ -56,7 +56,7 @@ class Run:
                 scheme = dataclasses.replace(scheme, cycle_seconds=scenario.CYCLE_SECONDS)
             else:
                 scheme = dataclasses.replace(scheme, answer_seconds=scenario.ANSWER_SECONDS)
-            pool = ThreadPoolExecutor(16)
+            pool = ThreadPoolExecutor(8)
             cleanup.callback(pool.shutdown, cancel_futures=True)
             bank = Interbank(arguments.program, work / scheme.name, scheme, arguments.port + 10 + 4 * index)
             if scheme.is_fednow:
@@ -75,10 +75,11 @@ class Run:
                 return
             if time.monotonic() > deadline:
                 stuck = [
-                    (lane.bank.get("/v1/status"), list(itertools.islice(lane.bank.payments("open"), 3))) for lane in self.lanes
+                    [(it["end_to_end_id"], it["kind"], it["phase"]) for it in itertools.islice(lane.bank.payments("open"), 10)]
+                    for lane in self.lanes
                 ]
-                raise Failure(f"timed out waiting until {what}; {len(self.timers.heap)} timers; {stuck}")
-            time.sleep(0.01)
+                raise Failure(f"timed out waiting until {what}; {len(self.timers.heap)} timers; open: {stuck}")
+            time.sleep(0.02)
 
     def is_quiet(self) -> bool:
         """Returns whether no message is in flight. Only a message or a timer can start work, so this state lasts."""

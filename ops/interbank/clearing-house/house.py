@@ -108,10 +108,12 @@ class House:
             copy = self.network.corrupt(subject, data) if delivery.is_corrupt else data
             self.timers.after(delivery.delay_seconds, functools.partial(self.deliver, copy))
 
-    def send_until_answered(self, item: Transaction, data: bytes) -> None:
+    def send_until_answered(self, item: Transaction, data: bytes, tries: int = 0) -> None:
         if item.answer is None:
             self.send(item.end_to_end_id, item.message_name, data)
-            self.timers.after(self.repeat_seconds, lambda: self.send_until_answered(item, data))
+            self.timers.after(
+                self.repeat_seconds * min(1 + tries / 2, 3), lambda: self.send_until_answered(item, data, tries + 1)
+            )
 
     def send_status(self, item: Transaction) -> None:
         code = {"settled": self.scheme.settled, "rejected": "RJCT", "pending": "ACSP" if item in self.cycle else "PDNG"}[

@@ -97,7 +97,7 @@ class Https:
 
         server = Server(("127.0.0.1", port), Handler)
         server.socket = server_context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
-        for target in (server.serve_forever, *[self.post_forever] * 4):
+        for target in (server.serve_forever, *[self.post_forever] * 8):
             threading.Thread(target=target, daemon=True).start()
 
     def send(self, data: bytes) -> None:
@@ -115,7 +115,7 @@ class Https:
             data = self.unsent.get()
             while not self.post(connection, data):
                 connection.close()
-                time.sleep(0.1)
+                time.sleep(0.3)
             self.unsent.task_done()
 
     def post(self, connection: http.client.HTTPSConnection, data: bytes) -> bool:
