@@ -73,7 +73,7 @@ fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
         match field {
             "" => debtor = PaymentParty::default(),
             "/CdtTrfTxInf" => {
-                orders.push(OrderRequest { debtor: debtor.clone(), ..std::mem::take(&mut order) })
+                orders.push(OrderRequest { debtor: debtor.clone(), ..std::mem::take(&mut order) });
             }
             "/ReqdExctnDt" | "/ReqdExctnDt/Dt" | "/ReqdExctnDt/DtTm" => {
                 last_day = last_day.max(text.get(.."2026-01-01".len()).unwrap_or_default().to_owned());

@@ -89,7 +89,7 @@ fn field(lines: &mut Vec<String>, indent: &str, key: &str, value: &Value) {
             }
         }
         Value::Bool(_) | Value::Number(_) | Value::String(_) => {
-            lines.push(format!("{indent}{key}: {}", text(value)))
+            lines.push(format!("{indent}{key}: {}", text(value)));
         }
     }
 }
