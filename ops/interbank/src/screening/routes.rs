@@ -102,7 +102,7 @@ impl Screening {
                 cases.propose(id, decision, &reason, request.caller)?;
             }
             ("POST", ["approve"]) => {
-                cases.approve(id, request.json::<ApproveRequest>()?.decision, request.caller)?
+                cases.approve(id, request.json::<ApproveRequest>()?.decision, request.caller)?;
             }
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         }
