@@ -57,17 +57,35 @@ class Cluster:
     def __init__(self, fen: Path, work: Path, port: int, shards: int, cleanup: contextlib.ExitStack) -> None:
         self.log = work / "cluster.log"
         command = [str(fen), "dev", "--data", str(work / "cluster"), "--port", str(port), "--shards", str(shards), "--plaintext"]
-        with self.log.open("w") as log:
-            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+        self.directory, self.command = work / "cluster", command
+        self.start()
         cleanup.callback(self.stop)
-        wait_until("the nodes are up", lambda: "nodes are up" in self.log.read_text() or self.process.poll() is not None)
-        if self.process.poll() is not None:
-            raise Failure(f"the cluster did not start:\n{self.log.read_text()}")
+        self.wait_until_up()
         self.addresses = [f"127.0.0.1:{port + node}" for node in range(3)]
         self.client = cleanup.enter_context(Client(self.addresses, timeout=TIMEOUT_SECONDS))
         self.transfer_ids = itertools.count(1)
         self.killed: set[int] = set()
         self.client.create_accounts([Account(id=ledger, ledger=ledger, code=1) for ledger in LEDGERS.values()]).check()
+
+    def start(self) -> None:
+        with self.log.open("w") as log:
+            self.process = subprocess.Popen(self.command, stdout=log, stderr=log)
+
+    def wait_until_up(self) -> None:
+        wait_until("the nodes are up", lambda: "nodes are up" in self.log.read_text() or self.process.poll() is not None)
+        if self.process.poll() is not None:
+            raise Failure(f"the cluster did not start:\n{self.log.read_text()}")
+
+    def set_election_timeout(self, ms: int) -> None:
+        """Restarts the nodes with another Raft timing. With the default, a saturated machine hardly keeps a leader."""
+        self.stop()
+        for path in self.directory.glob("node-*.toml"):
+            text = path.read_text()
+            for key, value in (("heartbeat_ms", ms // 5), ("election_ms_min", ms), ("election_ms_max", 2 * ms)):
+                text = re.sub(rf"{key} = \d+", f"{key} = {value}", text)
+            path.write_text(text)
+        self.start()
+        self.wait_until_up()
 
     def open_accounts(self, currency: str, funds: dict[int, int]) -> None:
         """Opens accounts that cannot be overdrawn, with the given cents."""

@@ -48,6 +48,8 @@ class Run:
     def __init__(self, arguments: argparse.Namespace, work: Path, cleanup: contextlib.ExitStack) -> None:
         self.arguments, self.timers = arguments, Timers()
         self.cluster = Cluster(arguments.fen, work, arguments.port, arguments.shards, cleanup)
+        if arguments.election_ms:
+            self.cluster.set_election_timeout(arguments.election_ms)
         self.validated: Counter[str] = Counter()
         self.kills: Counter[str] = Counter()
         self.lanes: list[Lane] = []
@@ -167,6 +169,7 @@ def parse_arguments() -> argparse.Namespace:
         "--wave", type=int, default=100, choices=range(1, 501), metavar="N", help="seeds at a time (default: 100)"
     )
     parser.add_argument("--shards", type=int, default=1)
+    parser.add_argument("--election-ms", type=int, help="a longer Raft election timeout, for a busy machine")
     parser.add_argument("--port", type=int, default=default_port(), help="the first of 200 loopback ports")
     parser.add_argument("--timeout", type=float, default=TIMEOUT_SECONDS, help="seconds after which a wave counts as stuck")
     arguments = parser.parse_args()

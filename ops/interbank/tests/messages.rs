@@ -13,6 +13,8 @@ use jiff::civil::date;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub(crate) type Change = fn(&mut Transfer);
+
 pub(crate) fn profile(name: &str) -> Profile {
     Profile::load(name).expect("the built-in profile is valid")
 }
@@ -319,7 +321,7 @@ fn every_damaged_message_can_be_answered() {
 #[test]
 fn values_that_the_schema_forbids_are_not_written() {
     let sepa = profile("sepa-instant");
-    let changes: [(fn(&mut Transfer), &str); 5] = [
+    let changes: [(Change, &str); 5] = [
         (|transfer| transfer.end_to_end_id.clear(), "EndToEndId"),
         (|transfer| transfer.debtor.name = some("a\u{0}b"), "Nm"),
         (|transfer| transfer.remittance = some(&"é".repeat(141)), "Ustrd"),

@@ -1,7 +1,7 @@
 //! Scheme profiles: loading, transfer checks, cycles and deadlines.
 
-use crate::messages::{profile, transfer};
-use fen_interbank::iso::{Account, Kind, StatusCode, Transfer};
+use crate::messages::{Change, profile, transfer};
+use fen_interbank::iso::{Account, Kind, StatusCode};
 use fen_interbank::scheme::{Outcome, Profile};
 use jiff::civil::date;
 use std::time::Duration;
@@ -41,7 +41,7 @@ fn transfers_are_checked_against_the_scheme() {
     for profile in ["sepa-instant", "fednow", "batch"].map(profile) {
         assert_eq!(profile.check(&transfer(&profile)), Ok(()));
     }
-    let changes: [(fn(&mut Transfer), &str); 6] = [
+    let changes: [(Change, &str); 6] = [
         (|transfer| transfer.amount.currency = "USD".to_owned(), "AM03"),
         (|transfer| transfer.amount.minor = 0, "AM01"),
         (|transfer| transfer.amount.minor = 100_000_000_000, "AM02"),
