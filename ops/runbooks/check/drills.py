@@ -76,6 +76,7 @@ class Site:
         must("fen cluster issue --authority authority --client operator", self.root)
         self.start(*nodes)
         must(f"fen cluster init --shards {shards} {files}", self.folder)
+        self.await_health()
         self.fen(f"account open {CASH} --currency JPY --bank")
         for customer in CUSTOMERS:
             self.fen(f"account open {customer} --currency JPY")
