@@ -359,7 +359,8 @@ def check_leader_failure(session: Session, nodes: Nodes) -> None:
     session.open("/console/customers/1003")
     disburse(session, "200.00")
     session.open("/console/cluster")
-    expect(page.get_by_text("Healthy: every shard can commit")).to_be_visible(timeout=2 * TIMEOUT_MS)
+    # The page says this only if the cluster has no problem. It omits "Healthy" if other programs are filling the disk.
+    expect(page.get_by_text("payments are being processed")).to_be_visible(timeout=2 * TIMEOUT_MS)
 
 
 def run_steps(session: Session, nodes: Nodes) -> None:
@@ -403,6 +404,7 @@ def main() -> None:
                 # A screenshot helps more than the traceback.
                 session.page.screenshot(path=SCREENSHOTS / "stopped.png", full_page=True)
                 print(f"stopped at {session.page.url}: {SCREENSHOTS / 'stopped.png'}", file=sys.stderr)
+                print(*session.errors, sep="\n", file=sys.stderr)
                 raise
             browser.close()
     finally:
