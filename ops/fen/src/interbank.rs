@@ -1,5 +1,5 @@
-//! `fen interbank`: executes the `fen-interbank` program. It is built and installed separately, so that users
-//! who exchange no payments with other banks incur no cost for it.
+//! `fen interbank`: executes the `fen-interbank` program. It is built and installed separately, so that it
+//! does not lengthen the build of `fen`.
 
 #[allow(
     dead_code,

@@ -35,7 +35,7 @@ const SECURITY_HEADERS: [(header::HeaderName, &str); 3] = [
     ),
 ];
 
-/// What the listener serves once this instance is the active one.
+/// The services behind the listener once this instance is active.
 pub(crate) struct ActiveServices {
     pub(crate) engine: Arc<PaymentEngine>,
     pub(crate) cards: Option<Cards>,

@@ -53,7 +53,7 @@ pub(crate) struct ListenerTls {
     pub(crate) name: Option<String>,
 }
 
-/// Who decides on another bank's recall.
+/// The policy for another bank's recall.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum RecallPolicy {

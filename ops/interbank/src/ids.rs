@@ -9,7 +9,7 @@ use std::fmt::{self, Write as _};
 use uuid::{Builder, Uuid};
 
 /// The id of a payment: 32 hexadecimal digits. It is the id of the payment's reservation in the ledger and, for
-/// what this bank sends, the message id and transaction id.
+/// an outgoing payment, the message id and transaction id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub(crate) struct PaymentId(u128);

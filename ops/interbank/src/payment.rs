@@ -136,7 +136,7 @@ pub(crate) struct HistoryLine {
     pub(crate) transfer: Option<String>,
 }
 
-/// What the payer ordered, or what the other bank sent. It never changes.
+/// The details from the payer's order or the other bank's message. They never change.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct PaymentTerms {
     pub(crate) amount: u128,
@@ -158,7 +158,7 @@ pub(crate) struct MessageReferences {
     pub(crate) settlement_date: Option<String>,
 }
 
-/// What happened to a payment besides its settlement. Empty for most payments.
+/// A payment's events other than its settlement. Empty for most payments.
 #[derive(Clone, Default, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct PaymentFollowUp {

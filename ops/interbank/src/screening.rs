@@ -242,7 +242,7 @@ impl Screening {
         let mut verdict = Verdict::Clear;
         for own in customer.into_iter().flat_map(|customer| cases.of_customer(customer)) {
             verdict = verdict.max(own.verdict());
-            // The customer's case covers their name once. A second party with the same name is somebody else.
+            // The customer's case covers their name once. A second party with the same name is another person.
             if let Some(index) = alerts.iter().position(|alert| repeats(alert, own)) {
                 alerts.remove(index);
             }

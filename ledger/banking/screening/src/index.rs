@@ -25,7 +25,7 @@ struct IndexedSpan {
 /// Positions in the table of spans, by key. The shapes rule out most of them without a visit to the table.
 type SpansByKey = HashMap<u64, Vec<(usize, SoundShape)>>;
 
-/// What the selection of candidates needs to know about a name. It is small, so that a search stays in the CPU's cache.
+/// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
 #[derive(Clone, Copy)]
 struct NameOutline {
     significant: u32,

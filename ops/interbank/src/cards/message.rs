@@ -55,7 +55,7 @@ pub(super) struct CardMessage {
 }
 
 impl CardMessage {
-    /// Records that the reservation timed out in the ledger, or that somebody else resolved it.
+    /// Records that the reservation timed out in the ledger, or that another client resolved it.
     pub(super) const TIMEOUT: Self =
         Self { key: 0, kind: CardMessageKind::Expire, amount: 0, category: None, is_final: true };
 }

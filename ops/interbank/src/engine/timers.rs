@@ -1,4 +1,4 @@
-//! What happens to a payment as time passes. All deadlines derive from the stored record, so they survive a
+//! A payment's timeouts and retries. All deadlines derive from the stored record, so they survive a
 //! restart. Intervals grow with the age of what they wait for.
 
 use super::{PaymentEdit, PaymentEngine, TASKS_MAX};

@@ -5,7 +5,7 @@
 //! entry   key length u16  value length u32 (all ones: a deletion)  key  value
 //! ```
 //!
-//! One frame is one flush, so a crash can tear only the last frame, which nobody has acted on. An invalid frame
+//! One frame is one flush, so a crash can tear only the last frame, which has had no effect yet. An invalid frame
 //! that is followed by a valid one is corruption, and the journal does not open.
 
 use std::fs::File;
