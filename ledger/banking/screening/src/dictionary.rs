@@ -29,24 +29,35 @@ impl LegalForm {
 const LEGAL_FORMS: [(LegalForm, &str); 5] = [
     (
         LegalForm::Unspecified,
-        "co, company, cie, compagnie, cia, compania, kompaniya, companies, companhia, kompania, gongsi, gong si, shrkh, shrkt, sharikat, sirketi",
+        "co, company, cie, compagnie, cia, compania, kompaniya, companies, companhia, kompania, gongsi, gong si, shrkh, shrkt, sharikat, sirketi, \
+         sherkat, sherkat e, sherkate, shirkat, sharika, cong ty, societe, ste, sociedad, sociedade, societa, gesellschaft, ets, \
+         etablissements, establishment, est, sanayi ve ticaret, san ve tic, sanayi ticaret, ticaret ve sanayi, san tic, na, \
+         fgup, gup, unitary enterprise, state unitary enterprise, federal state unitary enterprise, unitarnoe predpriyatie, \
+         gosudarstvennoe unitarnoe predpriyatie, federalnoe gosudarstvennoe unitarnoe predpriyatie, npo, npp, npf, \
+         ev, eg, coop, cooperative, mv, m v, nauchno proizvodstvennoe obedinenie, nauchno proizvodstvennoe predpriyatie, \
+         scientific production association, scientific production enterprise, research and production association, \
+         research and production enterprise, trading house, trade house, torgovyy dom, torgovyi dom, torgoviy dom, torgovy dom, sti",
     ),
     (
         LegalForm::Limited,
         "ltd, limited, pte, pty, pvt, private limited, bhd, berhad, sdn, oy, ab, you xian gong si, \
-         you xian ze ren gong si, gu fen you xian gong si, fze, fzco, fzc, fz, dmcc, pt, tbk, sendirian, pvt ltd, aktiebolag, osakeyhtio, yu han hoe sa",
+         you xian ze ren gong si, gu fen you xian gong si, fze, fzco, fzc, fz, dmcc, pt, tbk, sendirian, pvt ltd, aktiebolag, osakeyhtio, yu han hoe sa, \
+         pty ltd, proprietary limited, fzllc, free zone company, free zone establishment, perseroan terbatas, ltee",
     ),
     (
         LegalForm::PrivateLimited,
         "llc, limited liability company, limited liability co, ooo, tov, too, osoo, gmbh, mbh, sarl, srl, sl, bv, ltda, \
          limitada, lda, kft, doo, sro, ood, eood, sia, uab, aps, wll, sp z oo, sp zoo, spzoo, de rl, ltd sti, \
          limited sirketi, gesellschaft mit beschrankter haftung, societe a responsabilite limitee, \
-         besloten vennootschap, obshchestvo s ogranichennoy otvetstvennostyu, obshchestvo s ogranichennoi otvetstvennostyu, \
+         besloten vennootschap, obshchestvo s ogranichennoy otvetstvennostyu, \
          tovarystvo z obmezhenoyu vidpovidalnistyu, \
          sabiedriba ar ierobezotu atbildibu, sociedad limitada, sociedad de responsabilidad limitada, s de rl, s de rl de cv, \
          societa a responsabilita limitata, spolka z ograniczona odpowiedzialnoscia, sp z o o, spol s ro, spol sro, \
          gesellschaft mit beschraenkter haftung, gesmbh, ug, eurl, sprl, bvba, slu, pllc, tnhh, limited liability, \
-         obshchestvo s ogranichennoj otvetstvennostyu, tovarystvo z obmezhenoiu vidpovidalnistiu, godo kaisha",
+         tovarystvo z obmezhenoiu vidpovidalnistiu, godo kaisha, \
+         eireli, ou, osauhing, epe, ike, mchj, shpk, dooel, sagl, scrl, srls, lc, trach nhiem huu han, \
+         drustvo s ogranicenom odgovornoscu, spolecnost s rucenim omezenym, korlatolt felelossegu tarsasag, \
+         societate cu raspundere limitata, uzdaroji akcine bendrove, tovarishchestvo s ogranichennoy otvetstvennostyu",
     ),
     (
         LegalForm::JointStock,
@@ -57,7 +68,9 @@ const LEGAL_FORMS: [(LegalForm, &str); 5] = [
          kk, kabushiki kaisha, zhu shi hui she, societe anonyme, sociedad anonima, anonim sirketi, naamloze vennootschap, \
          societa per azioni, spolka akcyjna, akciju sabiedriba, akciova spolecnost, aktieselskab, aksjeselskap, sasu, sab de cv, \
          sae, saog, psc, pjs, zrt, nyrt, prat, kabushiki gaisha, kabushikigaisha, ju sik hoe sa, sociedade anonima, \
-         private joint stock company, aktsionerne tovarystvo, publichne aktsionerne tovarystvo",
+         private joint stock company, aktsionerne tovarystvo, publichne aktsionerne tovarystvo, \
+         ae, ad, ead, dd, ca, sac, saa, saic, sapi, sapi de cv, de cv, bsc, qsc, ksc, kscc, saoc, jscb, akb, co phan, joint stock, \
+         anonimi etaireia, sociedad por acciones simplificada, societe par actions simplifiee, chusik hoesa, korporatsiya",
     ),
     (
         LegalForm::Partnership,
@@ -66,63 +79,49 @@ const LEGAL_FORMS: [(LegalForm, &str); 5] = [
 ];
 
 /// Legal forms that are also personal names or syllables, and so count only at the end of a name.
-const TRAILING_FORMS: &str = "ab as asa pat prat sa sae sal sasu se sia spa too doo lda gongsi";
+const TRAILING_FORMS: &str =
+    "ab as asa pat prat sa sae sal sasu se sia spa too doo lda gongsi ad ae ca dd na ou ike est ev eg";
 
-/// Spellings of the words of long legal forms. Each group starts with the spelling in [`LEGAL_FORMS`].
-const FORM_SPELLINGS: &str = "obshchestvo obschestvo obshestvo obshhestvo obchtchestvo, \
-    aktsionernoe aktsionernoye akcionernoe akcionernoye aktsionernoje, otkrytoe otkrytoye otkritoe, \
-    zakrytoe zakrytoye zakritoe, publichnoe publichnoye, otvetstvennostyu otvetstvennostju otvetstvennostiu";
+/// The words of long legal forms. Each group has the spelling in [`LEGAL_FORMS`], and then the beginnings of others.
+const FORM_SPELLINGS: [(&str, &[&str]); 9] = [
+    ("obshchestvo", &["obshch", "obsch", "obshest", "obshh", "obchtch", "obsest", "tavaryst"]),
+    ("aktsionernoe", &["aktsionerno", "akcionerno", "aktsyyanern", "aktsyianern", "aktsyjanern"]),
+    ("otkrytoe", &["otkryto", "otkrito", "adkryta"]),
+    ("zakrytoe", &["zakryto", "zakrito", "zakryta"]),
+    ("publichnoe", &["publichno", "publicno"]),
+    ("otvetstvennostyu", &["otvetstvennost"]),
+    ("ogranichennoy", &["ogranichenn", "ogranicenn"]),
+    ("unitarnoe", &["unitarno"]),
+    ("predpriyatie", &["predpri"]),
+];
 
 const TITLES: &str = "mr mrs ms miss mx dr prof professor doctor sir dame madam madame mme mlle herr frau sra srta rev hon \
     sheikh shaykh haji hajji mullah maulavi president senator colonel col capt captain lt mister monsieur senor senora \
     lady lord honourable honorable reverend rabbi ayatollah mawlawi maulana minister governor ambassador judge gen \
-    lieutenant brigadier brig maj sgt admiral dipl ing univ mag dott shri smt";
+    lieutenant brigadier brig maj sgt admiral dipl ing univ mag dott shri smt rt excellency messrs sheik shaikh
+    haj alhaji hadji imam mufti maulvi qari daw datuk dato tun eng engr adv cdr cmdr commander sergeant pastor fr hc bayan sayin pani";
+
+/// Titles that are also names or ordinary words.
+const AMBIGUOUS_TITLES: &str =
+    "major general father sister brother prince princess baron count chief pan bay don dona bishop";
 
 /// Qualifications that follow a person's name.
-const SUFFIXES: &str = "phd esq esquire dds dvm mba bsc msc obe mbe cbe qc";
+const SUFFIXES: &str = "phd esq esquire dds dvm mba bsc msc obe mbe cbe qc kc mp mep cpa deceased";
 
 const PARTICLES: &str = "al el ul ad ar as ash az bin bint ibn ben binti van von de del der den da dos du la le di the of and \
-                         und et y for no nr des das ter ten zu bt bte binte";
+                         und et y for no nr des das ter ten zu bt bte binte ed ud ur us ve dei della delle do en fur im imeni named after pour voor";
 
-/// Words that mark an organisation. Each group holds a word and its abbreviations or spellings.
-const BUSINESS_WORDS: &str = "international intl internationale internacional internazionale, holding holdings hldg hldgs, group grp gruppe groupe grupo gruppa, \
-    enterprise enterprises, industry industries industrial ind industrie industria industrias, service services svc svcs servicios, trading trade, \
-    manufacturing mfg, brothers bros, national natl nationale nacional, association assn assoc, technology technologies tech, \
-    investment investments, management mgmt, development dev, engineering eng, department dept, university universidad universite universitat, \
-    institute inst institut instituto, center centre ctr, organization organisation org, laboratory laboratories lab labs, system systems, \
-    solution solutions, partner partners, bank banco banque banca, fund funds, foundation, trust, capital, finance financial, \
-    insurance, shipping, logistics, airlines airways, energy, petroleum, oil, construction, consulting, electronics, \
-    ministry, bureau, agency, council, committee, factory, plant, motors motor, global, properties property, \
-    communications communication, pharmaceuticals pharmaceutical pharma, defense defence, \
-    product products, resource resources, venture ventures, associate associates, government govt, commercial, \
-    chemical chemicals, equipment equip, transport transportation, export exports, import imports, securities";
+/// Words that mark an organisation. Each group holds a word and its abbreviations, spellings and translations.
+const BUSINESS_WORDS: &str = include_str!("dictionary/business_words.txt");
 
 /// Business words that are often left out of an organisation's name.
-const OPTIONAL_WORDS: &str = "group holding international enterprise";
+const OPTIONAL_WORDS: &str = "group holding international enterprise concern firm general republic branch";
 
 /// Groups of personal names that denote the same person but differ by more than their spelling.
-const NAME_VARIANTS: &str = "william bill billy will wilhelm, robert bob bobby rob, richard dick rick rich, james jim jimmy, \
-    john johnny jack jon dzhon, joseph joe josef yusuf youssef yousef, michael mike mikhail mykhailo, thomas tom tommy, \
-    charles charlie chuck, edward ed eddie ted, anthony tony, andrew andy andrei andrey andriy andrii, daniel dan danny, \
-    david dave, matthew matt, christopher chris, nicholas nick nikolai nikolay mykola, benjamin benny, samuel sam, \
-    stephen steven steve, peter pete petr pyotr piotr petro, timothy tim, gregory greg, jeffrey geoffrey jeff, \
-    kenneth ken, ronald ron, donald don, lawrence larry, frederick fred, henry harry hank, bernard bernie, \
-    alexander alex sasha aleksandr oleksandr alexandre, alexei aleksey aleksei oleksiy oleksii, \
-    vladimir volodymyr vova uladzimir, sergei sergey serhiy serhii siarhei, dmitry dmitri dmitriy dima dmytro, \
-    evgeny yevgeny yevgeniy evgeniy yevhen eugene, igor ihor, oleg oleh, olga olha, pavel pavlo, elena yelena olena, \
-    elizabeth liz beth betty, katherine catherine kathryn kate kathy, margaret maggie peggy, jennifer jen jenny, \
-    susan sue, deborah debbie, patricia patty, rebecca becky, victoria vicky, francisco paco, jose pepe, \
-    philip phillip phil, patrick paddy, douglas doug, raymond ray, gerald gerry jerry, jonathan jonny, joshua josh, \
-    jacob jake, zachary zach zack, nathaniel nathan nate, leonard len lenny, albert bert, walter walt, vincent vince, \
-    russell russ, theodore theo, abraham abe, francis frank, randolph randall randy, bradley brad, mitchell mitch, \
-    barbara barb, pamela pam, cynthia cindy, jessica jess, amanda mandy, abigail abby, dorothy dottie, judith judy, \
-    ekaterina yekaterina katerina kateryna katya, natalia natalya nataliya natasha, tatiana tatyana tetiana tanya, \
-    yuri yury yuriy iurii, grigory grigori hryhoriy, gennady gennadiy hennadiy, konstantin kostiantyn kostyantyn, \
-    usama osama oussama, ahmed ahmad ahmet, hussein husain husayn hossein huseyin, uthman usman osman othman, \
-    suleiman sulayman suleyman soliman, abdullah abdallah abdulla, ibrahim ebrahim brahim, \
-    muhammad mohammed mohamed mohammad muhammed mohd md mehmet magomed, saint st, mount mt, \
-    kim gim, lee li yi ri rhee, park pak bak bag, choi choe, zhang chang cheung, wang wong, chen chan, zhou chou chow, \
-    xu hsu, liu lau, huang hwang, wu ng, lin lam lim, jung jeong chung, mao mau, zedong tsetung, deng teng, xie hsieh, cai tsai, jiang chiang, zhao chao, guo kuo kwok, gaddafi qaddafi qadhafi kadafi gadhafi khadafy";
+const NAME_VARIANTS: &str = include_str!("dictionary/name_variants.txt");
+
+/// Frequent given names and surnames, each in one spelling. One is not a typing error for another.
+const COMMON_NAMES: &str = include_str!("dictionary/common_names.txt");
 
 /// Common Chinese surnames in pinyin.
 const CHINESE_SURNAMES: &str = "wang li zhang liu chen yang huang zhao wu zhou xu sun ma zhu hu guo he gao lin luo zheng liang \
@@ -174,8 +173,23 @@ pub(crate) fn legal_form(words: &[&str]) -> Option<(LegalForm, usize)> {
 
 /// Returns the spelling of a word that [`legal_form`] expects.
 pub(crate) fn form_spelling(word: &str) -> &str {
-    static WORDS: Groups = LazyLock::new(|| groups(FORM_SPELLINGS));
-    WORDS.get(word).copied().unwrap_or(word)
+    let is_spelling =
+        |beginnings: &[&str]| word.len() > 7 && beginnings.iter().any(|start| word.starts_with(start));
+    FORM_SPELLINGS
+        .iter()
+        .find(|(_, beginnings)| is_spelling(beginnings))
+        .map_or(word, |(spelling, _)| spelling)
+}
+
+pub(crate) fn is_common_name(word: &str) -> bool {
+    static WORDS: Groups = LazyLock::new(|| groups(COMMON_NAMES));
+    contains(&WORDS, word)
+}
+
+/// Returns whether a word is a title if a full name follows it.
+pub(crate) fn may_be_title(word: &str) -> bool {
+    static WORDS: Groups = LazyLock::new(|| groups(AMBIGUOUS_TITLES));
+    contains(&WORDS, word)
 }
 
 pub(crate) fn is_title(word: &str) -> bool {
@@ -209,19 +223,29 @@ pub(crate) fn is_optional(business_word: &str) -> bool {
     contains(&WORDS, business_word)
 }
 
-/// Returns the name that represents the group of variants to which a name belongs. Other transliterations of a listed
-/// name are found by their sound, unless it is so short that different names share it.
-pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<&'static str> {
+/// A set of words that can replace each other, named by its first word.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum VariantGroup {
+    Personal(&'static str),
+    Business(&'static str),
+}
+
+/// Returns the group to which a word belongs. Other transliterations of a listed word are found by their sound, unless
+/// it is so short that different words share it.
+pub(crate) fn variant_group(word: &str, sound: &[u8]) -> Option<VariantGroup> {
     static VARIANTS: Groups = LazyLock::new(|| groups(NAME_VARIANTS));
-    static BY_SOUND: LazyLock<HashMap<Vec<u8>, &'static str>> = LazyLock::new(|| {
-        // The table's order decides between groups with a common sound.
-        let words = NAME_VARIANTS.split([' ', ',']).filter_map(|word| VARIANTS.get_key_value(word));
-        words
-            .map(|(word, group)| (sound_of(word, false), *group))
-            .filter(|(sound, _)| sound.len() >= 5)
-            .collect()
+    fn by_word(word: &str) -> Option<VariantGroup> {
+        let personal = || VARIANTS.get(word).copied().map(VariantGroup::Personal);
+        business_word(word).map(VariantGroup::Business).or_else(personal)
+    }
+    static BY_SOUND: LazyLock<HashMap<Vec<u8>, VariantGroup>> = LazyLock::new(|| {
+        // The tables' order decides between groups with a common sound.
+        let words =
+            [BUSINESS_WORDS, NAME_VARIANTS].into_iter().flat_map(|table| table.split([' ', ',', '\n']));
+        let sounds = words.filter_map(|word| Some((sound_of(word, false), by_word(word)?)));
+        sounds.filter(|(sound, _)| sound.len() >= 5).collect()
     });
-    VARIANTS.get(word).or_else(|| BY_SOUND.get(sound)).copied()
+    by_word(word).or_else(|| BY_SOUND.get(sound).copied())
 }
 
 /// Returns the digits of a number that is written as a word or in Roman numerals.

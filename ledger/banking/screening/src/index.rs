@@ -2,9 +2,10 @@
 //!
 //! The index maps each key of a spelling to the listed spans that have it, and each span to the names in which it
 //! occurs. A search marks the words of both names that have a similar word in the other. A listed name is a candidate if
-//! one side has two marked significant words, if neither has an unmarked one, or if an initial can stand for a word. No
-//! other pair reaches [`MATCH_SCORE`](crate::MATCH_SCORE).
+//! one side has two marked significant words, if neither has an unmarked one, if their words begin with the same letters,
+//! or if an initial can stand for a word. No other pair reaches [`MATCH_SCORE`](crate::MATCH_SCORE).
 
+use crate::dictionary::VariantGroup;
 use crate::matcher::span_similarity;
 use crate::name::{Name, WordSpan};
 use crate::spelling::{SoundShape, key_of};
@@ -29,6 +30,8 @@ type SpansByKey = HashMap<u64, Vec<(usize, SoundShape)>>;
 #[derive(Clone, Copy)]
 struct NameOutline {
     significant: u32,
+    /// The significant words that are not remarks.
+    required: u32,
     /// A set of the letters with which the words begin.
     first_letters: u32,
     /// The same for the words that can be initials.
@@ -42,6 +45,7 @@ impl NameOutline {
         };
         Self {
             significant: name.significant,
+            required: name.significant & !name.remarks,
             first_letters: name.words().iter().fold(0, add),
             initials: name.words().iter().filter(|word| word.is_initials()).fold(0, add),
         }
@@ -52,7 +56,8 @@ impl NameOutline {
         let has_two = |words: u32| words & words.wrapping_sub(1) != 0;
         has_two(self.significant & marked)
             || has_two(other.significant & other_marked)
-            || (self.significant & !marked) | (other.significant & !other_marked) == 0
+            || (self.required & !marked) | (other.required & !other_marked) == 0
+            || self.first_letters == other.first_letters
             || (self.initials & other.first_letters) | (other.initials & self.first_letters) != 0
     }
 }
@@ -73,7 +78,7 @@ pub(crate) struct SearchMemory {
 pub(crate) struct NameIndex {
     outlines: Vec<NameOutline>,
     spans: Vec<IndexedSpan>,
-    by_variant_group: HashMap<&'static str, Vec<usize>>,
+    by_variant_group: HashMap<VariantGroup, Vec<usize>>,
     single_by_key: SpansByKey,
     joined_by_key: SpansByKey,
     joined_by_text: HashMap<u64, Vec<usize>>,
@@ -113,7 +118,7 @@ impl NameIndex {
     }
 
     fn similar_spans(&self, span: &WordSpan) -> Vec<usize> {
-        let variants = span.variant_group.and_then(|group| self.by_variant_group.get(group));
+        let variants = span.variant_group.and_then(|group| self.by_variant_group.get(&group));
         let mut found = variants.cloned().unwrap_or_default();
         let tables = [&self.single_by_key, &self.joined_by_key];
         for table in &tables[..=usize::from(span.words.is_power_of_two())] {

@@ -1,7 +1,8 @@
 //! Sanctions screening and Verification of Payee.
 //!
 //! ```text
-//! text -> name.rs      words in ASCII, without titles and legal forms
+//! text -> words.rs     words in ASCII
+//!      -> name.rs      the same without titles and legal forms
 //!      -> spelling.rs  a spelling that ignores transliteration conventions; the similarity of two words
 //!      -> matcher.rs   the best pairing of two names' words, as a score from 0 to 1,000
 //! file -> lists.rs     the entries of a UN, OFAC or bank list
@@ -19,8 +20,8 @@
 //! **Invariants.** A result depends only on the names, the lists and the release: there is no floating point, clock
 //! or randomness. Scores are symmetric. The index finds every entry that a comparison with all entries would find.
 //!
-//! **Not implemented.** Dates of birth, nationalities and identity numbers are not compared. Names are not
-//! translated, and Japanese kanji are read as Chinese.
+//! **Not implemented.** Dates of birth, nationalities and identity numbers are not compared. Only common business
+//! words are translated, and Japanese kanji are read as Chinese.
 
 mod dictionary;
 mod index;
@@ -32,6 +33,7 @@ mod screener;
 mod spelling;
 #[cfg(test)]
 mod tests;
+mod words;
 
 pub use lists::{ListEntry, ListError, ListFormat, ListedName, SanctionsList};
 pub use matcher::{MATCH_SCORE, PayeeMatch, SCORE_MAX, score, verify_payee};

@@ -4,7 +4,7 @@
 //! numbers and for incompatible legal forms. A word that only one name has is a middle name or a patronymic and
 //! costs little. If both names have such a word, they contradict each other.
 
-use crate::dictionary::LegalForm;
+use crate::dictionary::{LegalForm, VariantGroup};
 use crate::name::{Name, WordRole, WordSpan};
 use crate::spelling::EQUAL;
 use serde::Serialize;
@@ -17,10 +17,14 @@ pub const MATCH_SCORE: u32 = 750;
 
 /// The similarity of a name and its nickname or national variant.
 const VARIANT: u32 = 860;
+/// The similarity of a business word and its abbreviation or translation.
+const TRANSLATED: u32 = 950;
 /// The similarity of a name and its initial.
 const INITIAL: u32 = 700;
-/// The similarity of words that differ by any one edit, in names that have two other words in common.
+/// The similarity of words that differ by any one edit, if the rest of the names is strong evidence.
 const MISTYPED: u32 = 650;
+/// The similarity below which two names of one short word each are different.
+const SHORT_NAME_SIMILARITY_MIN: u32 = 930;
 /// The deduction for words that one name writes apart and the other together.
 const JOINED: u32 = 15;
 /// The penalty if each name has a word or a number that the other lacks.
@@ -64,13 +68,25 @@ fn are_variants(one: &WordSpan, other: &WordSpan) -> bool {
     one.variant_group.is_some() && one.variant_group == other.variant_group
 }
 
+/// Returns whether one word can be a typing error for the other, which is unlikely if both are well known.
+fn may_be_mistyped(one: &WordSpan, other: &WordSpan) -> bool {
+    let is_known = |span: &WordSpan| {
+        span.is_common_name || matches!(span.variant_group, Some(VariantGroup::Business(_)))
+    };
+    !(is_known(one) && is_known(other))
+}
+
 /// Returns the similarity of two spans, unless they are different words. Initials are not considered.
 pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
     if !one.words.is_power_of_two() && !other.words.is_power_of_two() {
         return (one.spelling.text == other.spelling.text).then_some(EQUAL - JOINED);
     }
+    let as_variants = one.variant_group.filter(|_| are_variants(one, other)).map(|group| match group {
+        VariantGroup::Personal(_) => VARIANT,
+        VariantGroup::Business(_) => TRANSLATED,
+    });
     let similarity =
-        one.spelling.similarity(&other.spelling).max(are_variants(one, other).then_some(VARIANT))?;
+        one.spelling.similarity(&other.spelling, may_be_mistyped(one, other)).max(as_variants)?;
     if one.words.is_power_of_two() && other.words.is_power_of_two() {
         return Some(similarity);
     }
@@ -84,6 +100,13 @@ type SpanPair<'a> = (u32, [&'a WordSpan; 2]);
 /// Returns whether two spans are Chinese syllables. Pinyin is a standard, so these have no spelling variants.
 fn are_pinyin(names: [&Name; 2], spans: [&WordSpan; 2]) -> bool {
     (0..2).all(|side| names[side].is_chinese && spans[side].spelling.is_pinyin)
+}
+
+/// Returns whether a span of several words resembles `other` only because an initial or a short word disappears in it.
+fn hides_word(name: &Name, span: &WordSpan, other: &WordSpan) -> bool {
+    let mut parts = name.words().iter().filter(|word| word.words & span.words != 0);
+    !span.words.is_power_of_two()
+        && parts.any(|word| word.spelling.text.len() == 1 || word.spelling.text == other.spelling.text)
 }
 
 /// Returns all pairs of similar spans.
@@ -100,11 +123,16 @@ fn similar_pairs(names: [&Name; 2]) -> Vec<SpanPair<'_>> {
                 continue;
             }
             let Some(mut similarity) = span_similarity(one, other) else { continue };
+            if one.spelling.text != other.spelling.text
+                && (hides_word(names[0], one, other) || hides_word(names[1], other, one))
+            {
+                continue;
+            }
             if are_pinyin(names, [one, other]) && one.spelling.text != other.spelling.text {
                 if !are_variants(one, other) {
                     continue;
                 }
-                similarity = VARIANT;
+                similarity = similarity.min(VARIANT);
             }
             pairs.push((similarity, [one, other]));
         }
@@ -146,13 +174,20 @@ impl Pairing {
 
     /// Pairs one word of each name that may be a typing error, if the rest of the names is strong evidence.
     fn add_mistyped_word(&mut self, names: [&Name; 2]) {
+        // One equal word is enough for a misspelling of a known name.
+        let is_half_equal =
+            names.iter().all(|name| name.roles.len() == 2) && self.weighted_similarity == EQUAL * self.weight;
+        let is_known = |span: &WordSpan| span.is_common_name || span.variant_group.is_some();
+        let shared = |side: usize| names[side].significant_words(self.paired[side]);
         let only_unpaired = |side: usize| {
             let unpaired = names[side].significant & !self.paired[side];
-            let is_only = unpaired.is_power_of_two() && names[side].significant_words(self.paired[side]) >= 2;
+            let is_only = unpaired.is_power_of_two() && (shared(side) >= 2 || is_half_equal);
             is_only.then(|| &names[side].spans[unpaired.trailing_zeros() as usize])
         };
         if let (Some(one), Some(other)) = (only_unpaired(0), only_unpaired(1))
             && !are_pinyin(names, [one, other])
+            && may_be_mistyped(one, other)
+            && (shared(0).min(shared(1)) >= 2 || is_known(one) != is_known(other))
             && one.spelling.is_one_edit_from(&other.spelling)
         {
             self.add([one, other], MISTYPED, 4);
@@ -183,18 +218,26 @@ fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
     let is_organisation = names[0].is_organisation || names[1].is_organisation;
     let shared = (0..2).map(|side| names[side].significant_words(paired[side])).min().unwrap_or(0);
     let has_more = |side: usize| names[side].roles_of(!paired[side]).any(|role| role != WordRole::Particle);
+    // An initial with a partner is evidence too.
+    let pairs = (0..2)
+        .map(|side| names[side].roles_of(paired[side]).filter(|role| *role != WordRole::Particle).count());
+    let is_identified = !is_organisation && pairs.min() >= Some(2);
     let cost = |role: WordRole| match role {
         WordRole::Particle => SLIGHT,
         WordRole::Initial if is_organisation => MAJOR,
         WordRole::Initial if shared >= 2 => SLIGHT,
         WordRole::Optional => MINOR,
-        WordRole::Distinctive if shared >= 2 && !is_organisation => MINOR,
+        WordRole::Distinctive if is_identified => MINOR,
+        WordRole::Distinctive if shared >= 4 => 2 * MINOR,
         WordRole::Business if shared >= 3 => 2 * MINOR,
         WordRole::Initial | WordRole::Distinctive | WordRole::Business => MAJOR,
     };
-    let unpaired: u32 = (0..2).flat_map(|side| names[side].roles_of(!paired[side])).map(cost).sum();
+    let missing = |side: usize| !paired[side] & !names[side].remarks;
+    let has_remark = (0..2).any(|side| names[side].remarks & !paired[side] != 0);
+    let unpaired = (0..2).flat_map(|side| names[side].roles_of(missing(side))).map(cost).sum::<u32>()
+        + if has_remark { MINOR } else { 0 };
     // A long personal name is often shortened by several words at once.
-    let omitted = (0..2).map(|side| names[side].significant_words(!paired[side])).sum::<u32>();
+    let omitted = (0..2).map(|side| names[side].significant_words(missing(side))).sum::<u32>();
     let discount = if shared >= 2 && !is_organisation { omitted.saturating_sub(1) * MINOR / 2 } else { 0 };
     // A Chinese name has no middle name: another syllable makes it another name.
     let has_other_syllable = |side: usize| {
@@ -210,10 +253,14 @@ fn word_penalty(names: [&Name; 2], paired: [u32; 2]) -> u32 {
 
 /// Returns the penalty for different numbers, legal forms and Chinese characters.
 fn attribute_penalty([one, other]: [&Name; 2]) -> u32 {
+    let is_person =
+        |name: &Name| !name.is_organisation && name.roles.len() > 1 && name.words()[0].is_common_name;
+    let is_generation =
+        |number: &String| ["jr", "sr"].contains(&&**number) || (is_person(one) && is_person(other));
     let numbers = match (one.numbers.is_empty(), other.numbers.is_empty()) {
         _ if one.numbers == other.numbers => 0,
         (false, false) => CONTRADICTION,
-        _ if one.numbers.iter().chain(&other.numbers).all(|number| number == "jr" || number == "sr") => MINOR,
+        _ if one.numbers.iter().chain(&other.numbers).all(is_generation) => MINOR,
         _ => MAJOR,
     };
     let is_compatible = |form: &LegalForm| other.legal_forms.iter().any(|other| form.is_compatible(*other));
@@ -242,8 +289,12 @@ fn pairing_score(names: [&Name; 2], mut pairing: Pairing) -> u32 {
         pairing.add_initials(names, 0);
         pairing.add_initials(names, 1);
     }
-    let penalty = word_penalty(names, pairing.paired) + attribute_penalty(names);
-    (pairing.weighted_similarity / pairing.weight).saturating_sub(penalty)
+    let similarity = pairing.weighted_similarity / pairing.weight;
+    let is_short = |name: &Name| matches!(name.words(), [word] if word.spelling.text.len() < 8 && !word.spelling.lacks_vowels);
+    let is_weak = similarity < SHORT_NAME_SIMILARITY_MIN && names.into_iter().all(is_short);
+    let penalty =
+        word_penalty(names, pairing.paired) + attribute_penalty(names) + if is_weak { MAJOR } else { 0 };
+    similarity.saturating_sub(penalty)
 }
 
 /// Returns how likely two names are to denote the same person or organisation, from 0 to [`SCORE_MAX`]. They match

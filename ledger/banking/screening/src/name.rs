@@ -1,14 +1,9 @@
-//! Splits a name in any script into ASCII words, and sets its titles, legal forms and numbers apart.
+//! Prepares a name's words for comparison, and sets its titles, legal forms and numbers apart.
 
-use crate::dictionary::{self, LegalForm};
+use crate::dictionary::{self, LegalForm, VariantGroup};
 use crate::spelling::Spelling;
-use any_ascii::any_ascii_char;
-use unicode_normalization::UnicodeNormalization as _;
+use crate::words::{RawWord, WORDS_MAX, is_ideograph, split};
 
-/// Words after this many are ignored, which bounds the cost of a comparison.
-const WORDS_MAX: usize = 24;
-/// Letters of a word after this many are ignored.
-const WORD_LETTERS_MAX: usize = 48;
 /// The largest number of adjacent words that another spelling may write as one.
 const JOINED_WORDS_MAX: usize = 4;
 
@@ -30,8 +25,10 @@ pub(crate) struct WordSpan {
     /// Bit `n` is set if the span covers word `n`.
     pub(crate) words: u32,
     pub(crate) spelling: Spelling,
-    /// The representative of the word's nicknames and national variants.
-    pub(crate) variant_group: Option<&'static str>,
+    /// The word's nicknames, national variants, abbreviations or translations.
+    pub(crate) variant_group: Option<VariantGroup>,
+    pub(crate) is_common_name: bool,
+    is_dotted: bool,
 }
 
 /// The name of a person or an organisation, prepared for comparison.
@@ -51,93 +48,8 @@ pub struct Name {
     pub(crate) ideographs: Vec<char>,
     /// The words that are neither initials, particles nor optional, as a bit mask.
     pub(crate) significant: u32,
-}
-
-#[derive(Clone, Default, Debug)]
-struct RawWord {
-    text: String,
-    lacks_vowels: bool,
-}
-
-fn is_ideograph(character: char) -> bool {
-    matches!(character, '\u{3400}'..='\u{9fff}')
-}
-
-/// Returns whether a character is a syllable of its own: a Chinese character or a Hangul block.
-fn is_syllable(character: char) -> bool {
-    is_ideograph(character) || matches!(character, '\u{ac00}'..='\u{d7a3}')
-}
-
-/// Normalises a name, and reads a digit between two letters as the letter that it resembles, as in "Sm1th".
-fn characters_of(name: &str) -> Vec<char> {
-    let limit = WORDS_MAX * WORD_LETTERS_MAX;
-    let mut characters: Vec<char> =
-        if name.is_ascii() { name.chars().take(limit).collect() } else { name.nfkc().take(limit).collect() };
-    for index in 2..characters.len() {
-        if characters[index - 2].is_ascii_alphabetic() && characters[index].is_ascii_alphabetic() {
-            characters[index - 1] = match characters[index - 1] {
-                '0' => 'o',
-                '1' => 'i',
-                '3' => 'e',
-                other => other,
-            };
-        }
-    }
-    characters
-}
-
-/// Transliterates a name and splits it into words.
-fn split(name: &str) -> Vec<RawWord> {
-    let mut words = vec![RawWord::default()];
-    let characters = characters_of(name);
-    for (index, &character) in characters.iter().enumerate() {
-        let Some(word) = words.last_mut() else { break };
-        if character.is_ascii_alphabetic() {
-            word.text.push(character.to_ascii_lowercase());
-            continue;
-        }
-        // These Arabic letters are "z" in Persian and Urdu.
-        let is_d_or_z = matches!(character, '\u{630}' | '\u{636}' | '\u{638}');
-        let ascii = if is_d_or_z { "dz" } else { any_ascii_char(character) }.to_ascii_lowercase();
-        let letters: String = ascii.chars().filter(char::is_ascii_alphanumeric).collect();
-        // A full stop joins single letters, as in "S.A.", and separates anything else, as in "J.Smith".
-        let is_abbreviation = character == '.'
-            && characters.get(index + 1).is_some_and(|next| next.is_alphabetic())
-            && characters.get(index + 2).is_none_or(|next| !next.is_alphabetic());
-        let is_silent = ascii.is_empty() || ascii == "'" || ascii == "`";
-        if is_syllable(character) {
-            // The official romanisation of Korean differs from the one that passports use.
-            let text =
-                if character >= '\u{ac00}' { letters.replace("eo", "o").replace("eu", "u") } else { letters };
-            words.extend([RawWord { text, lacks_vowels: false }, RawWord::default()]);
-        } else if character == '\u{644}' && word.text == "a" && characters[..index].ends_with(&['\u{627}']) {
-            // The Arabic article is written together with its noun.
-            "al".clone_into(&mut word.text);
-            word.lacks_vowels = false;
-            words.push(RawWord::default());
-        } else if character.is_alphanumeric() {
-            if character.is_numeric() && word.text.ends_with(|last: char| last.is_ascii_alphabetic()) {
-                words.push(RawWord { text: letters, lacks_vowels: false });
-                continue;
-            }
-            word.lacks_vowels |= matches!(character, '\u{590}'..='\u{6ff}' | '\u{900}'..='\u{dff}');
-            // Alif and ayin carry the vowel with which a word begins.
-            let is_initial_vowel = word.text.is_empty()
-                && matches!(
-                    character,
-                    '\u{5d0}' | '\u{5e2}' | '\u{622}' | '\u{623}' | '\u{625}' | '\u{627}' | '\u{639}'
-                );
-            word.text.push_str(if is_initial_vowel { "a" } else { &letters });
-        } else if !is_silent && !is_abbreviation {
-            words.push(RawWord::default());
-        }
-    }
-    words.retain(|word| !word.text.is_empty());
-    words.truncate(WORDS_MAX);
-    for word in &mut words {
-        word.text.truncate(WORD_LETTERS_MAX);
-    }
-    words
+    /// The words in brackets or after the legal form, as a bit mask. Another spelling may leave them all out.
+    pub(crate) remarks: u32,
 }
 
 /// Removes the legal forms and returns them. A name that consists only of legal forms stays as it is.
@@ -152,9 +64,16 @@ fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec
         texts.push(&spelled);
     }
     let (mut forms, mut remaining, mut index) = (Vec::new(), 0_u32, 0);
+    let mut first_remark = WORDS_MAX;
     while index < texts.len() {
-        if let Some((form, length)) = dictionary::legal_form(&texts[index..]) {
+        // With its full stops and after a name, a form is no ordinary word, even if more follows.
+        let is_clear = index >= 2 && words[index].is_dotted;
+        let alone = || dictionary::legal_form(&texts[index..=index]).filter(|_| is_clear);
+        if let Some((form, length)) = dictionary::legal_form(&texts[index..]).or_else(alone) {
             forms.push(form);
+            if remaining != 0 && form != LegalForm::Unspecified {
+                first_remark = first_remark.min(index);
+            }
             index += length;
         } else {
             remaining |= 1 << index;
@@ -164,6 +83,7 @@ fn take_legal_forms(words: &mut Vec<RawWord>, ends_with_slash_form: bool) -> Vec
     if remaining == 0 {
         return Vec::new();
     }
+    words.iter_mut().skip(first_remark).for_each(|word| word.is_remark = true);
     let mut indexes = 0..;
     words.retain(|_| indexes.next().is_some_and(|index: u32| remaining >> index & 1 == 1));
     if forms.iter().any(|form| *form != LegalForm::Unspecified) {
@@ -225,15 +145,14 @@ fn spans_of(words: &[RawWord]) -> Vec<WordSpan> {
     let mut spans = Vec::with_capacity(JOINED_WORDS_MAX * words.len());
     for length in 1..=JOINED_WORDS_MAX {
         for (first, joined) in words.windows(length).enumerate() {
-            let mut text: String = joined.iter().map(|word| word.text.as_str()).collect();
-            if let Some(full) = dictionary::business_word(&text) {
-                full.clone_into(&mut text);
-            }
+            let text: String = joined.iter().map(|word| word.text.as_str()).collect();
             let spelling = Spelling::new(text, joined.iter().any(|word| word.lacks_vowels), length > 1);
             let sound = if spelling.lacks_vowels { &[] } else { spelling.sound.as_slice() };
             let variant_group =
                 if length == 1 { dictionary::variant_group(&spelling.text, sound) } else { None };
-            spans.push(WordSpan { words: ((1 << length) - 1) << first, spelling, variant_group });
+            let is_common_name = length == 1 && dictionary::is_common_name(&spelling.text);
+            let (words, is_dotted) = (((1 << length) - 1) << first, joined[0].is_dotted);
+            spans.push(WordSpan { words, spelling, variant_group, is_common_name, is_dotted });
         }
     }
     spans
@@ -246,7 +165,7 @@ impl WordSpan {
         match self.spelling.text.as_bytes() {
             _ if self.spelling.lacks_vowels || !self.words.is_power_of_two() => false,
             [_] => true,
-            [first, second] => is_consonant(first) && is_consonant(second),
+            [first, second] => self.is_dotted || (is_consonant(first) && is_consonant(second)),
             _ => false,
         }
     }
@@ -258,9 +177,14 @@ impl Name {
         let mut words = split(text);
         let legal_forms = take_legal_forms(&mut words, matches!(text.trim_end().as_bytes(), [.., b'/', _]));
         drop_acronym(&mut words);
+        let is_title = |(index, word): &(usize, &RawWord)| {
+            let is_abbreviated = word.is_dotted && word.text == "he";
+            dictionary::is_title(&word.text)
+                || (index + 2 < words.len() && (is_abbreviated || dictionary::may_be_title(&word.text)))
+        };
+        let titles = words.iter().enumerate().take_while(is_title).count();
         let is_organisation = !legal_forms.is_empty()
-            || words.iter().any(|word| dictionary::business_word(&word.text).is_some());
-        let titles = words.iter().take_while(|word| dictionary::is_title(&word.text)).count();
+            || words[titles..].iter().any(|word| dictionary::business_word(&word.text).is_some());
         if !is_organisation && titles < words.len() {
             words.drain(..titles);
         }
@@ -297,7 +221,19 @@ impl Name {
         let significant =
             roles.iter().rev().fold(0, |mask, role| mask << 1 | u32::from(is_significant(role)));
         let is_chinese = is_organisation || (has_surname && 2 * pinyin_words > roles.len());
-        Self { roles, spans, numbers, legal_forms, is_organisation, is_chinese, ideographs, significant }
+        let remarks = words.iter().rev().fold(0, |mask, word| mask << 1 | u32::from(word.is_remark));
+        let remarks = if significant & !remarks == 0 { 0 } else { remarks };
+        Self {
+            roles,
+            spans,
+            numbers,
+            legal_forms,
+            is_organisation,
+            is_chinese,
+            ideographs,
+            significant,
+            remarks,
+        }
     }
 
     /// Returns whether the name has no letters or digits, and so matches nothing.

@@ -20,17 +20,26 @@ const SAME_CONSONANTS: u32 = 900;
 const TYPO: u32 = 100;
 /// The cost of swapping two adjacent letters.
 const TRANSPOSITION: u32 = 60;
+/// The length of the shortest word in which two letters may be swapped.
+const SWAPPED_LETTERS_MIN: usize = 4;
+/// The largest distance that conventions explain, even between two common names.
+const CONVENTION_COST_MAX: u32 = 20;
 /// The shortest skeleton that may differ by a consonant from that of a similar word.
 const FUZZY_SKELETON_MIN: usize = 4;
 
 /// Digraphs and their sounds, longest first. `S` is "sh", `C` is "ch", and `Z` is a sound between "d" and "z".
-const DIGRAPHS: [(&str, &str); 34] = [
+const DIGRAPHS: [(&str, &str); 39] = [
     // The Arabic article is assimilated to a following "r".
     ("dalr", "dar"),
     ("dulr", "dur"),
+    ("schtsch", "S"),
+    ("chtch", "S"),
     ("shch", "S"),
     ("tsch", "C"),
+    ("dsch", "j"),
     ("dzh", "j"),
+    ("gue", "ge"),
+    ("gui", "gi"),
     ("sch", "S"),
     ("tch", "C"),
     ("chr", "kr"),
@@ -133,9 +142,9 @@ impl SoundShape {
             | letter_bit(b'h');
         match (self.lacks_vowels, other.lacks_vowels) {
             (true, true) => self == other,
-            // Each written letter is spoken, except for a final "h".
-            (true, false) => self.length <= other.length.saturating_add(1),
-            (false, true) => other.length <= self.length.saturating_add(1),
+            // Each written letter is spoken, except for a first "a" and a final "h".
+            (true, false) => self.length <= other.length.saturating_add(2),
+            (false, true) => other.length <= self.length.saturating_add(2),
             (false, false) => {
                 // Each letter that only one sound has needs an edit of its own.
                 let bound = |one: Self, other: Self| {
@@ -171,6 +180,7 @@ pub(crate) fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
         match letter {
             b'j' if ends_syllable && !lacks_vowels => sound.push(b'i'),
             b'h' if ends_syllable && after.is_empty() && !lacks_vowels => {}
+            b'H' => sound.push(b'h'),
             b'w' if !lacks_vowels => sound.push(b'v'),
             _ => sound.push(letter),
         }
@@ -187,6 +197,7 @@ fn classes_of(letter: u8) -> &'static [u8] {
         b'C' => b"shk",
         b'w' => b"f-",
         b'Z' => b"ts",
+        b'B' => b"bf",
         b'p' => b"b",
         b'd' => b"t",
         b'g' => b"k",
@@ -199,7 +210,7 @@ fn classes_of(letter: u8) -> &'static [u8] {
 
 /// Visits the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
 fn for_each_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
-    const AMBIGUOUS: [u8; 4] = *b"jCwZ";
+    const AMBIGUOUS: [u8; 5] = *b"jCwZB";
     let counts = AMBIGUOUS.map(|letter| if sound.contains(&letter) { classes_of(letter).len() } else { 1 });
     let mut skeleton = Vec::with_capacity(sound.len());
     for reading in 0..counts.iter().product() {
@@ -231,7 +242,7 @@ fn substitution_cost(one: u8, other: u8) -> u32 {
         _ if one == other => 0,
         b"ou" | b"ei" | b"fv" | b"sz" | b"CS" | b"Zz" | b"Zd" => 20,
         b"ae" | b"ij" | b"Ss" | b"gk" | b"gj" | b"Ch" | b"Ck" => 30,
-        b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" => 55,
+        b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" | b"Cj" | b"Cz" => 55,
         _ if is_vowel(one) && is_vowel(other) => 60,
         _ => TYPO,
     }
@@ -299,7 +310,9 @@ fn can_be_read_as(written: &[u8], spoken: &[u8]) -> bool {
             b'f' => b"vp",
             b'p' => b"f",
             b'j' | b'k' => b"g",
-            b'h' | b'S' => b"C",
+            b'h' => b"C",
+            b'S' => b"Cs",
+            b'B' => b"bvpf",
             b's' => b"S",
             b'Z' => b"dz",
             _ => b"",
@@ -308,6 +321,10 @@ fn can_be_read_as(written: &[u8], spoken: &[u8]) -> bool {
     // Element `n` tells whether the first `n` written letters can be read as the spoken letters so far.
     let mut reached = vec![false; written.len() + 1];
     reached[0] = true;
+    // Before a long vowel, the first letter only carries it.
+    if let [b'a', b'i' | b'w', ..] = written {
+        reached[1] = true;
+    }
     for &sound in spoken {
         for count in (0..=written.len()).rev() {
             let letter = count.checked_sub(1).map(|last| written[last]);
@@ -349,6 +366,10 @@ impl Spelling {
         for key in shortened {
             add(&mut keys, key);
         }
+        if !is_joined && text.len() >= SWAPPED_LETTERS_MIN {
+            // Words with the same letters in another order share this key.
+            add(&mut keys, text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(key_of(&[letter]))));
+        }
         let key_bits = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
         let shape = SoundShape::of(&sound, lacks_vowels);
@@ -364,6 +385,16 @@ impl Spelling {
         &self.keys[..self.skeleton_count]
     }
 
+    /// Returns whether two words differ only in the order of two adjacent letters after their first.
+    fn has_letters_swapped(&self, other: &Self) -> bool {
+        let (one, two) = (self.text.as_bytes(), other.text.as_bytes());
+        let common = one.iter().zip(two).take_while(|(one, two)| one == two).count();
+        let ([a, b, rest @ ..], [c, d, other_rest @ ..]) = (&one[common..], &two[common..]) else {
+            return false;
+        };
+        common > 0 && one.len() >= SWAPPED_LETTERS_MIN && (a, b, rest) == (d, c, other_rest)
+    }
+
     /// Returns whether two words of at least four letters differ by one edit of any kind after their first letter.
     pub(crate) fn is_one_edit_from(&self, other: &Self) -> bool {
         let (one, two) = (self.text.as_bytes(), other.text.as_bytes());
@@ -372,18 +403,14 @@ impl Spelling {
             && one.len().min(two.len()) >= 4
             && !(self.lacks_vowels || other.lacks_vowels || differ_in_gender(&self.text, &other.text));
         is_comparable
-            && match (&one[common..], &two[common..]) {
-                ([a, b, rest @ ..], [c, d, other_rest @ ..]) if (a, b) == (d, c) && rest == other_rest => {
-                    true
-                }
-                (one, two) => {
-                    one.get(1..) == two.get(1..) || one.get(1..) == Some(two) || two.get(1..) == Some(one)
-                }
-            }
+            && (self.has_letters_swapped(other) || {
+                let (one, two) = (&one[common..], &two[common..]);
+                one.get(1..) == two.get(1..) || one.get(1..) == Some(two) || two.get(1..) == Some(one)
+            })
     }
 
     /// Returns the similarity of two words, up to [`EQUAL`], or `None` if they are different words.
-    pub(crate) fn similarity(&self, other: &Self) -> Option<u32> {
+    pub(crate) fn similarity(&self, other: &Self, may_be_mistyped: bool) -> Option<u32> {
         if self.key_bits & other.key_bits == 0 {
             return None;
         }
@@ -406,7 +433,11 @@ impl Spelling {
         if self.sound == other.sound {
             return Some(SAME_SOUND);
         }
-        let cost_max = self.shape.cost_max(other.shape);
+        let length = u32::try_from(longer).unwrap_or(u32::MAX);
+        if may_be_mistyped && self.has_letters_swapped(other) && self.shape.may_be_similar(other.shape) {
+            return Some(SAME_SOUND - TRANSPOSITION * 10 / length);
+        }
+        let cost_max = if may_be_mistyped { self.shape.cost_max(other.shape) } else { CONVENTION_COST_MAX };
         // Typing errors are rare in the first letter, and different names often differ only there.
         let is_first_letter_wrong = self
             .sound
@@ -415,7 +446,6 @@ impl Spelling {
             .is_some_and(|(one, other)| substitution_cost(*one, *other) == TYPO);
         let surcharge = if is_first_letter_wrong { 50 } else { 0 };
         let cost = distance(&self.sound, &other.sound, cost_max.checked_sub(surcharge)?)? + surcharge;
-        let length = u32::try_from(longer).unwrap_or(u32::MAX);
         (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND - cost * 10 / length)
     }
 }

@@ -23,9 +23,13 @@ const OFAC: &str = r#"<sdnList xmlns="urn:example"><publshInformation><Record_Co
   <aka><uid>8</uid><category>strong</category><lastName>WINDMANN</lastName><firstName>Bernd</firstName></aka>
 </akaList><idList><id><uid>9</uid></id></idList></sdnEntry></sdnList>"#;
 
-/// Returns the model-labelled pairs. The matcher was developed with them, so they do not measure its accuracy.
+/// Returns the model-labelled pairs that state the matcher's rules. It must classify all of them correctly.
 fn pairs() -> Vec<(String, String, bool)> {
-    let mut table = Table::open(&include_bytes!("../pairs.csv")[..], &TableConfig::default()).unwrap();
+    read_pairs(include_bytes!("../pairs.csv"))
+}
+
+fn read_pairs(file: &'static [u8]) -> Vec<(String, String, bool)> {
+    let mut table = Table::open(file, &TableConfig::default()).unwrap();
     let mut pairs = Vec::new();
     while let Some(row) = table.next_row().unwrap() {
         pairs.push((row.cell(0).to_owned(), row.cell(1).to_owned(), row.cell(2) == "true"));
@@ -49,6 +53,31 @@ fn labelled_pairs_are_classified_in_both_directions() {
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
+}
+
+/// The model-labelled pairs with which the matcher was tuned, and those that were written afterwards. Never tune with the latter.
+const EVALUATION: [(&str, &[u8]); 2] = [
+    ("development", include_bytes!("../evaluation/development.csv")),
+    ("held-out", include_bytes!("../evaluation/held-out.csv")),
+];
+
+#[test]
+fn accuracy_on_the_evaluation_pairs() {
+    for (name, file) in EVALUATION {
+        let (mut found, mut missed, mut false_alarms) = (0.0, 0.0, 0.0);
+        for (query, candidate, is_match) in read_pairs(file) {
+            match (is_match, score(&Name::new(&query), &Name::new(&candidate)) >= MATCH_SCORE) {
+                (true, true) => found += 1.0,
+                (true, false) => missed += 1.0,
+                (false, true) => false_alarms += 1.0,
+                (false, false) => {}
+            }
+        }
+        let (precision, recall): (f64, f64) = (found / (found + false_alarms), found / (found + missed));
+        let f1 = 2.0 * precision * recall / (precision + recall);
+        println!("{name}: precision {precision:.3}, recall {recall:.3}, F1 {f1:.3}");
+        assert!(f1 >= 0.80, "{name}");
+    }
 }
 
 /// Returns the CPU time of this thread, in nanoseconds.
@@ -84,9 +113,12 @@ fn measure(directory: &str) -> (Screener, Vec<String>) {
 }
 
 fn screener_of_pairs() -> (Screener, Vec<String>) {
-    let pairs = pairs();
-    let list =
-        pairs.iter().fold("name\n".to_owned(), |list, (_, candidate, _)| list + "\"" + candidate + "\"\n");
+    let matches = read_pairs(EVALUATION[0].1).into_iter().filter(|(.., is_match)| *is_match);
+    let pairs: Vec<_> = pairs().into_iter().chain(matches.step_by(3)).collect();
+    let add_row = |list, (_, candidate, _): &(String, String, bool)| {
+        format!("{list}\"{}\"\n", candidate.replace('"', ""))
+    };
+    let list = pairs.iter().fold("name\n".to_owned(), add_row);
     (screener(&[&list]), pairs.into_iter().map(|(query, ..)| query).collect())
 }
 
@@ -125,7 +157,7 @@ fn shapes_never_rule_out_similar_words() {
             text.replace_range(removed, &"abcdefghijklmnopqrstuvwxyz"[letter..letter + below(2)]);
         }
         let edited = Spelling::new(text, below(8) == 0, false);
-        if word.spelling.similarity(&edited).is_some() {
+        if word.spelling.similarity(&edited, true).is_some() {
             similar += 1;
             assert!(
                 word.spelling.shape.may_be_similar(edited.shape),
