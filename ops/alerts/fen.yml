@@ -146,6 +146,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a payment sent {{ $value }} s ago has no result from the clearing house"
           runbook: ops/runbooks/FenPaymentInDoubt.md
+      - alert: FenPaymentStalled
+        expr: fen_interbank_stalled > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }}: the ledger rejects {{ $value }} payments on the bank's own accounts"
+          runbook: ops/runbooks/FenPaymentStalled.md
       - alert: FenRelayBehind
         expr: max by (target) (fen_relay_lag_seconds) > 300
         for: 1m

@@ -208,6 +208,22 @@ tests:
               summary: "sepa: a payment sent 170 s ago has no result from the clearing house"
               runbook: ops/runbooks/FenPaymentInDoubt.md
 
+  - name: a payment stalls briefly, and later two stay stalled
+    interval: 1m
+    input_series:
+      - series: fen_interbank_stalled{instance="sepa"}
+        values: 0 1 0 2 2 2
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: FenPaymentStalled
+      - eval_time: 5m
+        alertname: FenPaymentStalled
+        exp_alerts:
+          - exp_labels: { severity: page, instance: sepa }
+            exp_annotations:
+              summary: "sepa: the ledger rejects 2 payments on the bank's own accounts"
+              runbook: ops/runbooks/FenPaymentStalled.md
+
   - name: a standby has stopped following
     interval: 30s
     input_series:

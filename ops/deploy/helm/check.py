@@ -49,12 +49,24 @@ console_address = "127.0.0.1:7301"
 log_mb_max = 4096
 """
 RELAY = '[[webhook]]\nname = "shop"\nurl = "https://shop.example/fen"\nsecret = "/etc/fen/secrets/shop"\n'
+INTERBANK = """scheme = "sepa-instant"
+bank = "COBADEFFXXX"
+clearing_house = "CLRHDEFFXXX"
+[accounts]
+settlement = 9001
+in_doubt = 9002
+suspense = 9003
+[transport]
+inbox = "/var/lib/fen-interbank/in"
+outbox = "/var/lib/fen-interbank/out"
+"""
 STORE = ["--set", "objectStorage.endpoint=https://s3.example,objectStorage.secret=s3,objectStorage.keySecret=s3-key"]
 OBJECT_STORAGE = [
     *STORE,
     *("--set", "archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
     *("--set", "backup.secret=key,backup.test.schedule=@weekly,zones.enabled=true"),
     *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
+    *("--set", "interbank.enabled=true,monitoring.enabled=true", "--set-string", f"interbank.config={INTERBANK}"),
     *("--set", "documents.fontsClaim=fonts", "--set-string", 'documents.config=bank = "Small Bank"'),
 ]
 RESTORED = ["--set", "restore.claim=old,restore.secret=key,restore.until=2026-12-20T14:30:05Z,restore.archive.claim=old-archive"]
@@ -95,7 +107,8 @@ def check_schemas(text: str) -> int:
 
 def pod_template(text: str) -> RENDERED:
     """Returns the pod template of the nodes."""
-    template: RENDERED = documents(text, "StatefulSet")[0]["spec"]["template"]
+    nodes = next(one for one in documents(text, "StatefulSet") if one["metadata"]["name"] == "fen")
+    template: RENDERED = nodes["spec"]["template"]
     return template
 
 
@@ -150,7 +163,7 @@ def check(fen: Path) -> None:
                 for name, text in data.items():
                     if not name.endswith(".toml"):
                         continue
-                    if name in ("relay.toml", "standby.toml", "paper.toml"):
+                    if name in ("interbank.toml", "relay.toml", "standby.toml", "paper.toml"):
                         tomllib.loads(text)
                         continue
                     file.write_text(text)

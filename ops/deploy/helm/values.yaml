@@ -108,6 +108,18 @@ relay:
   resources:
     requests: { cpu: 100m, memory: 256Mi }
 
+# Exchanges payments with other banks.
+interbank:
+  enabled: false
+  certificates: fen-interbank # a secret with authority.pem, client.pem and client.key for a principal with the role teller
+  # A secret whose files appear in /etc/fen/secrets: state.key; tls.crt, tls.key and ca.crt for the API; the transport's certificates.
+  secret: fen-interbank-secrets
+  config: ""                  # interbank.toml without cluster, certificates, state, key, listen and [tls]
+  size: 100Gi                 # the volume for messages and payments
+  storageClass: ""            # a class that outlives a machine, because this volume has no replicas; defaults to storage.class
+  resources:
+    requests: { cpu: 500m, memory: 1Gi }
+
 # Scrapes the nodes and installs the alert rules. Requires the Prometheus operator.
 monitoring:
   enabled: false

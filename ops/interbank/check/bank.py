@@ -146,6 +146,10 @@ class Interbank:
         directory.mkdir()
         self.transport: Transport = Directories(directory / "in", directory / "out")
 
+    def use_directories(self, parent: Path) -> None:
+        self.transport_settings = f'inbox = "{parent}/in"\noutbox = "{parent}/out"'
+        self.transport = Directories(parent / "in", parent / "out")
+
     def use_https(self) -> None:
         create_certificates(self.directory)
         house, bank = self.port + 2, self.port + 3
@@ -159,11 +163,13 @@ class Interbank:
     def start(self, cluster: Cluster, profile: str, instances: int, cleanup: contextlib.ExitStack, extra: str = "") -> None:
         """`profile` overrides keys of the scheme's profile, and `extra` is appended to the configuration."""
         (self.directory / "profile.toml").write_text(f'extends = "{self.scheme.name}"\n{profile}')
+        (self.directory / "bank-key").write_text(os.urandom(32).hex())
         cleanup.callback(self.stop)
         for instance in range(instances):
             (self.directory / f"{instance}.toml").write_text(f"""
 cluster = {json.dumps(cluster.addresses)}
 state = "state"
+key = "bank-key"
 listen = "127.0.0.1:{self.port + instance}"
 scheme = "profile.toml"
 bank = "{self.scheme.bank}"

@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Measures `fen-interbank` on a cluster of three replicas, with the directory transport and the FedNow profile.
 
-  outgoing    payments a second, from the first order until all are settled and posted
-  incoming    payments a second, from the first pacs.008 until all are confirmed and credited
-  latency     from the time at which a pacs.008 is due until its pacs.002 is read, at a fixed rate
-  screening   the change in the median latency when each payment is screened against a generated list
+  latency      from the time at which a pacs.008 is due until its pacs.002 is read, at a fixed rate; and the change in the
+               median when each payment is screened against a generated list
+  throughput   payments a second in each direction, from the first order or pacs.008 until all are settled and posted
+  rescreening  the time from the upload of a list until all customers have been screened against it
 
 The clearing house here accepts everything and fills in templates, because pyiso20022 needs about 2 ms for a message. Each
 measurement ends by checking the balances in the ledger.
@@ -14,9 +14,11 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import random
 import re
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -34,14 +36,19 @@ from schemes import SCHEMES
 SCHEME = SCHEMES["fednow"]
 ACCOUNTS, FUNDS_CENTS, CENTS = 1000, 10**9, 100
 ORDERS_PER_REQUEST, IN_FLIGHT_MAX = 500, 2000
+GIVEN_NAMES, FAMILY_NAMES = 10_000, 100_000
 # No payment may time out, however slow the machine is.
 PROFILE = "clock.answer_within_ms = 600_000\nclock.status_request_after_ms = 600_000"
 TRANSACTION_ID = re.compile(rb"TxId>([^<]+)<")
 SYLLABLES = [consonant + vowel for consonant in "bdfghklmnprstvz" for vowel in "aeiou"]
 
 
+def generated_word(rng: random.Random) -> str:
+    return "".join(rng.choices(SYLLABLES, k=rng.randint(3, 4))).title()
+
+
 def generated_name(rng: random.Random) -> str:
-    return " ".join("".join(rng.choices(SYLLABLES, k=rng.randint(3, 4))).title() for _ in range(rng.randint(2, 3)))
+    return " ".join(generated_word(rng) for _ in range(rng.randint(2, 3)))
 
 
 class Benchmark:
@@ -110,7 +117,7 @@ class Benchmark:
             now, accepted = time.monotonic(), datetime.now(timezone.utc).isoformat().encode()
             limit = int((now - start) * rate) + 1 if rate else min(sent + 200, len(latencies) + IN_FLIGHT_MAX)
             for number in range(sent, min(limit, count)):
-                transaction_id = f"{label}-{number}".encode()
+                transaction_id = f"{self.bank.port}-{label}-{number}".encode()
                 due[transaction_id] = start + number / rate if rate else now
                 names = {b"name": self.names[number % len(self.names)], b"payer": self.names[(number + 5000) % len(self.names)]}
                 fields = {b"id": transaction_id, b"account": self.accounts[number % ACCOUNTS], b"time": accepted, **names}
@@ -137,7 +144,10 @@ def percentile(latencies: list[float], share: float) -> float:
     return latencies[min(int(share * len(latencies)), len(latencies) - 1)]
 
 
-def measure(arguments: argparse.Namespace, start: Callable[[str, str], Benchmark]) -> None:
+Start = Callable[[str, str], Benchmark]
+
+
+def measure_latency(arguments: argparse.Namespace, start: Start) -> None:
     plain, screened = start("plain", ""), start("screened", "[screening]")
     screened.register_list(arguments.list_names)
     # Alternating rounds, so that a change in the machine's load affects both alike.
@@ -153,33 +163,76 @@ def measure(arguments: argparse.Namespace, start: Callable[[str, str], Benchmark
         print(f"{title} at {arguments.rate}/s: p50 {p50:.1f} ms, p99 {p99:.1f} ms (goal: 50)")
     added = percentile(with_list, 0.5) - percentile(without, 0.5)
     print(f"screening against {arguments.list_names} names: {added:+.2f} ms at p50 (goal: under 1)", flush=True)
-    print(f"outgoing: {plain.outgoing(arguments.payments):.0f} payments/s (goal: 5000)", flush=True)
-    print(f"incoming: {plain.incoming('in', arguments.payments)[0]:.0f} payments/s (goal: 5000)")
+
+
+def cpu_seconds(pid: int) -> float:
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def measure_throughput(arguments: argparse.Namespace, start: Start) -> None:
+    benchmark, count = start("throughput", ""), arguments.payments
+    nodes = [int(pid) for pid in re.findall(r"process (\d+)", benchmark.cluster.log.read_text())]
+    processes = {"fen-interbank": [benchmark.bank.processes[0].pid], "nodes": nodes, "this script": [os.getpid()]}
+    for direction in ("outgoing", "incoming"):
+        before = {name: sum(map(cpu_seconds, pids)) for name, pids in processes.items()}
+        rate = benchmark.outgoing(count) if direction == "outgoing" else benchmark.incoming("in", count)[0]
+        costs = [f"{name} {(sum(map(cpu_seconds, pids)) - before[name]) / count * 1e6:.0f}" for name, pids in processes.items()]
+        print(f"{direction}: {rate:.0f} payments/s (goal: 5000); µs of CPU a payment: {', '.join(costs)}", flush=True)
+
+
+def measure_rescreening(arguments: argparse.Namespace, start: Start) -> None:
+    benchmark = start("rescreening", "[screening]")
+    bank, rng, file = benchmark.bank, benchmark.rng, benchmark.bank.directory / "customers.csv"
+    given, family = ([generated_word(rng) for _ in range(count)] for count in (GIVEN_NAMES, FAMILY_NAMES))
+    names = (" ".join([*rng.choices(given, k=rng.randint(1, 2)), rng.choice(family)]) for _ in range(arguments.customers))
+    file.write_text("customer,name\n" + "".join(f"{number},{name}\n" for number, name in enumerate(names, 10**9)))
+    command = [arguments.fen, "customer", "import", file, "--endpoint", ",".join(benchmark.cluster.addresses)]
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=2 * TIMEOUT_SECONDS)
+    started = time.monotonic()
+    benchmark.register_list(arguments.list_names)
+    while (result := bank.get("/v1/screening/lists")["rescreening"])["customers"] != arguments.customers:
+        check_deadline(started)
+        time.sleep(0.25)
+    print(
+        f"rescreening {arguments.customers} customers against {arguments.list_names} names: {time.monotonic() - started:.1f} s, "
+        f"{result['alerts']} alerts (goal: a million in 60 s)"
+    )
+
+
+MEASUREMENTS = {"latency": measure_latency, "throughput": measure_throughput, "rescreening": measure_rescreening}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--fen", type=Path, required=True, help="a release build of fen")
     parser.add_argument("--program", type=Path, help="a release build of fen-interbank (default: next to fen)")
-    parser.add_argument("--payments", type=int, default=20_000, help="payments in each direction (default: 20000)")
-    parser.add_argument("--rate", type=int, default=200, help="payments a second while latency is measured (default: 200)")
+    parser.add_argument("--payments", type=int, default=50_000, help="payments in each direction (default: 50000)")
+    parser.add_argument("--rate", type=int, default=1000, help="payments a second while latency is measured (default: 1000)")
     parser.add_argument("--seconds", type=int, default=8, help="duration of each latency measurement (default: 8)")
     parser.add_argument("--list-names", type=int, default=40_000, help="names on the sanctions list (default: 40000)")
+    parser.add_argument("--customers", type=int, default=1_000_000, help="customers to rescreen (default: 1000000)")
+    parser.add_argument("--only", choices=MEASUREMENTS, action="append", help="take only this measurement; can be repeated")
+    parser.add_argument("--spool", default="/dev/shm", help="the place of the transport's directories (default: /dev/shm)")
     parser.add_argument("--port", type=int, default=default_port(), help="the first of 200 loopback ports")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with contextlib.ExitStack() as cleanup:
         work = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="fen-interbank-benchmark-")))
+        spool = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="fen-interbank-", dir=arguments.spool)))
         ports = iter(range(arguments.port + 10, arguments.port + 100, 4))
 
         def start(name: str, settings: str) -> Benchmark:
             bank = Interbank(arguments.program or arguments.fen.with_name("fen-interbank"), work / name, SCHEME, next(ports))
-            bank.start(cluster, PROFILE, 1, cleanup, settings)
+            bank.use_directories(spool / name)
+            bank.start(cluster, PROFILE, 1, running, settings)
             return Benchmark(cluster, bank)
 
         try:
             cluster = Cluster(arguments.fen, work, arguments.port, 1, cleanup)
-            measure(arguments, start)
+            for name in arguments.only or MEASUREMENTS:
+                with contextlib.ExitStack() as running:
+                    MEASUREMENTS[name](arguments, start)
         except Failure as failure:
             sys.exit(f"failed: {failure}")
 

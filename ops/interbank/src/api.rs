@@ -75,7 +75,7 @@ fn response(status: u16, content_type: &'static str, body: impl Into<Body>) -> R
 }
 
 fn json_response(status: u16, value: &Value) -> Response {
-    response(status, "application/json", value.to_string())
+    response(status, "application/json", serde_json::to_vec(value).unwrap_or_default())
 }
 
 fn error_json(error: &InterbankError) -> Value {

@@ -47,7 +47,7 @@ pub(crate) enum InterbankTask {
     #[command(after_help = "Example:\n  fen interbank list in_doubt")]
     List {
         /// Which payments to list.
-        #[arg(default_value = "open", value_parser = ["open", "in_doubt", "held", "suspense", "recalls", "owed", "all"])]
+        #[arg(default_value = "open", value_parser = ["open", "stalled", "in_doubt", "held", "suspense", "recalls", "owed", "all"])]
         list: String,
         /// The maximum number of payments, up to 10,000.
         #[arg(long, default_value_t = 100)]

@@ -31,6 +31,7 @@ mod transaction;
 pub use api::{ApiError, ApiRequest};
 pub use config::CardsConfig;
 
+use crate::record_log::RecordLedger;
 use arguments::CardCommand;
 use config::ProgrammeId;
 use fen_book::AccountId;
@@ -38,7 +39,7 @@ use fen_connection::Connection;
 use fen_terms::Currency;
 use history::TransactionHistory;
 use message::{MessageRequest, format_amount};
-use registry::{BankAccounts, Card};
+use registry::{BankAccounts, Card, CardRegistry};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -48,7 +49,7 @@ use transaction::{CardStep, CardTransaction};
 /// The card API. Any number of instances can serve the same cards.
 pub struct Cards {
     config: CardsConfig,
-    ledger: Arc<dyn Connection>,
+    registry: CardRegistry,
 }
 
 #[derive(Deserialize)]
@@ -96,8 +97,8 @@ fn describe_step(step: &CardStep, currency: Currency) -> Value {
 
 impl Cards {
     /// Creates the API. This does not contact the ledger.
-    pub fn open(config: &CardsConfig, ledger: Arc<dyn Connection>) -> Result<Self, ApiError> {
-        Ok(Self { config: config.clone(), ledger })
+    pub(crate) fn new(config: &CardsConfig, ledger: Arc<dyn RecordLedger>) -> Self {
+        Self { config: config.clone(), registry: CardRegistry::new(ledger) }
     }
 
     /// Serves a request, and returns the HTTP status and body. Returns `None` if the path is not under `/v1/cards`.
@@ -108,14 +109,13 @@ impl Cards {
     }
 
     fn route(&self, request: &ApiRequest<'_>, route: &[&str]) -> Result<Value, ApiError> {
-        let ledger = &*self.ledger;
         let card = match (request.method, route) {
             ("POST", ["messages"]) => return self.execute(&parse_body(request)?),
             ("GET", [card, "transactions", id]) => return self.show_transaction(CardToken::parse(card)?, id),
             ("POST", []) => self.issue(&parse_body(request)?)?,
-            ("GET", [card]) => Card::load(ledger, CardToken::parse(card)?)?,
-            ("POST", [card, "block"]) => Card::set_blocked(ledger, CardToken::parse(card)?, true)?,
-            ("POST", [card, "unblock"]) => Card::set_blocked(ledger, CardToken::parse(card)?, false)?,
+            ("GET", [card]) => self.registry.load(CardToken::parse(card)?)?,
+            ("POST", [card, "block"]) => self.registry.set_blocked(CardToken::parse(card)?, true)?,
+            ("POST", [card, "unblock"]) => self.registry.set_blocked(CardToken::parse(card)?, false)?,
             _ => return Err(ApiError::NotFound("no such route".to_owned())),
         };
         let accounts = BankAccounts::of(card.currency);
@@ -141,13 +141,13 @@ impl Cards {
         if programme.is_some_and(|programme| self.config.programme_name(programme).is_none()) {
             return Err(ApiError::Invalid("the programme is not configured".to_owned()));
         }
-        Card::issue(&*self.ledger, token, account, programme.unwrap_or_default())
+        self.registry.issue(token, account, programme.unwrap_or_default())
     }
 
     fn execute(&self, request: &MessageRequest) -> Result<Value, ApiError> {
-        let card = Card::load(&*self.ledger, request.token()?)?;
+        let card = self.registry.load(request.token()?)?;
         let message = request.validate(card.currency)?;
-        let mut history = TransactionHistory::load(&*self.ledger, card, request.transaction())?;
+        let mut history = TransactionHistory::load(&*self.registry.ledger, card, request.transaction())?;
         let ((step, state), is_duplicate) = history.execute(message, &self.config)?;
         let mut response = describe_step(&step, card.currency);
         response["duplicate"] = is_duplicate.into();
@@ -156,15 +156,16 @@ impl Cards {
     }
 
     fn show_transaction(&self, token: CardToken, id: &str) -> Result<Value, ApiError> {
-        let card = Card::load(&*self.ledger, token)?;
-        let history = TransactionHistory::load(&*self.ledger, card, id)?;
+        let card = self.registry.load(token)?;
+        let history = TransactionHistory::load(&*self.registry.ledger, card, id)?;
         if history.entries.is_empty() {
             return Err(ApiError::NotFound("the card has no such transaction".to_owned()));
         }
         let mut state = history.state();
         if state.reserved > 0 {
             // A timeout gets a step only when the next message arrives.
-            let pendings = self.ledger.position(card.account)?.map(|position| position.pendings);
+            let ledger: &dyn Connection = &*self.registry.ledger;
+            let pendings = ledger.position(card.account)?.map(|position| position.pendings);
             if !pendings.iter().flatten().any(|pending| pending.id == history.reservation) {
                 (state.reserved, state.is_closed) = (0, true);
             }

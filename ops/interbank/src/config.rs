@@ -5,10 +5,12 @@ use crate::error::InterbankError;
 use crate::scheme::Profile;
 use crate::{cards, screening};
 use fen_book::AccountId;
+use fen_encryption::Keys;
 use fen_payments::values;
 use fen_terms::Currency;
 use serde::Deserialize;
 use std::net::SocketAddr;
+use std::num::NonZeroU16;
 use std::path::{Path, PathBuf};
 
 /// The complete configuration.
@@ -19,6 +21,9 @@ pub(crate) struct InterbankConfig {
     pub(crate) certificates: Option<PathBuf>,
     pub(crate) token: Option<PathBuf>,
     pub(crate) state: PathBuf,
+    key: Option<PathBuf>,
+    key_command: Option<String>,
+    pub(crate) retention_days: Option<NonZeroU16>,
     #[serde(default = "default_listen")]
     pub(crate) listen: SocketAddr,
     pub(crate) tls: Option<ListenerTls>,
@@ -146,6 +151,7 @@ impl InterbankConfig {
         let optional = [&mut config.certificates, &mut config.token, inbox, outbox, ca, certificate, key];
         let mut paths: Vec<&mut PathBuf> = optional.into_iter().flatten().collect();
         paths.push(&mut config.state);
+        paths.extend(&mut config.key);
         if let Some(tls) = &mut config.tls {
             paths.extend([&mut tls.certificate, &mut tls.key].into_iter().chain(&mut tls.ca));
         }
@@ -168,6 +174,17 @@ impl InterbankConfig {
             }
         }
         Ok(config)
+    }
+
+    /// Loads the bank's keys for the state directory, if there are any.
+    pub(crate) fn keys(&self) -> Result<Option<Keys>, InterbankError> {
+        let keys = match (&self.key, &self.key_command) {
+            (None, None) => return Ok(None),
+            (Some(file), None) => Keys::from_file(file),
+            (None, Some(command)) => Keys::from_command(command),
+            (Some(_), Some(_)) => Err("give either key or key_command".to_owned()),
+        };
+        keys.map(Some).map_err(|cause| InterbankError::invalid("key", cause))
     }
 
     /// Loads the scheme's profile and converts the settings that depend on it.

@@ -13,6 +13,7 @@ mod incoming;
 mod operations;
 mod orders;
 mod reconcile;
+mod retention;
 mod returns;
 mod status;
 #[cfg(test)]
@@ -134,8 +135,9 @@ pub(crate) async fn run_all<T>(mut work: Vec<EngineWork<'_, T>>) -> Vec<Result<T
 }
 
 fn encode(payment: &PaymentRecord) -> Result<StoreWrite, InterbankError> {
-    let bytes =
-        serde_json::to_vec(payment).map_err(|error| InterbankError::unavailable(payment.id, error))?;
+    let mut bytes = Vec::with_capacity(2 << 10);
+    serde_json::to_writer(&mut bytes, payment)
+        .map_err(|error| InterbankError::unavailable(payment.id, error))?;
     Ok(StoreTable::Payments.put(&payment.id.bytes(), bytes))
 }
 
@@ -197,8 +199,10 @@ impl PaymentEngine {
 
     fn load(&self, id: PaymentId) -> Result<Option<PaymentRecord>, InterbankError> {
         let bytes = self.store.get(StoreTable::Payments, &id.bytes())?;
-        let payment = bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose();
-        payment.map_err(|error| InterbankError::unavailable(id, error))
+        let Some(bytes) = bytes else { return Ok(None) };
+        // Validating the whole text at once is faster than validating each string.
+        let text = String::from_utf8(bytes).map_err(|error| InterbankError::unavailable(id, error))?;
+        serde_json::from_str(&text).map_err(|error| InterbankError::unavailable(id, error))
     }
 
     fn require(&self, id: PaymentId) -> Result<PaymentRecord, InterbankError> {
@@ -335,12 +339,12 @@ impl PaymentEngine {
     async fn perform(&self, edit: &mut PaymentEdit<'_>, action: PaymentAction) -> Result<(), InterbankError> {
         let _posting = self.postings.read().await;
         if let PaymentAction::Post(posting) = action {
-            let (event, reason) = self.ledger.post(&edit.payment, posting).await?;
+            let (event, reason) = self.ledger.post(&mut edit.payment, posting).await?;
             let payment = &mut edit.payment;
             if step(payment.state, event).is_none() {
-                let cause = reason.map(|reason| reason.text).unwrap_or_default();
-                return Err(InterbankError::unavailable(compose::describe(posting), cause));
+                return Err(self.stall(edit, posting, reason).await);
             }
+            payment.follow_up.stalled = None;
             if posting == PaymentPosting::Reserve {
                 self.position.finish(payment.id, event != PaymentEvent::Refused);
             }
@@ -358,6 +362,24 @@ impl PaymentEngine {
             self.apply(edit, event);
         }
         self.save(edit).await
+    }
+
+    /// Records that the ledger rejects a posting that has no alternative, and returns the error for the retry.
+    async fn stall(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        posting: PaymentPosting,
+        reason: Option<PaymentReason>,
+    ) -> InterbankError {
+        let cause =
+            reason.map_or_else(|| "the reservation was already posted".to_owned(), |reason| reason.text);
+        let (payment, problem) = (&mut edit.payment, format!("{}: {cause}", compose::describe(posting)));
+        if payment.follow_up.stalled.as_ref() != Some(&problem) {
+            tracing::error!(payment = %payment.id, problem, "the payment is stalled");
+            payment.note(format!("Stalled. {problem}"));
+            payment.follow_up.stalled = Some(problem.clone());
+        }
+        self.save(edit).await.err().unwrap_or(InterbankError::Unavailable(problem))
     }
 
     /// Decides whether an outgoing payment may leave.

@@ -5,7 +5,7 @@ use crate::machine::PaymentPosting;
 use fen_book::TransferId;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::fmt::{self, Write as _};
+use std::fmt;
 use uuid::{Builder, Uuid};
 
 /// The id of a payment: 32 hexadecimal digits. It is the id of the payment's reservation in the ledger and, for
@@ -13,6 +13,33 @@ use uuid::{Builder, Uuid};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub(crate) struct PaymentId(u128);
+
+/// The number of ids that rejections have consumed, for each transfer between the bank's own accounts.
+///
+/// A count grows only when the ledger reports that the current id has failed for good. A program that has lost the
+/// counts therefore arrives at the same ids again, and never posts twice.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(crate) struct ConsumedIds {
+    cover: u32,
+    book: u32,
+    suspend: u32,
+}
+
+impl ConsumedIds {
+    /// Moves a posting on to its next id, and returns `false` if it has no other.
+    pub(crate) fn advance(&mut self, posting: PaymentPosting) -> bool {
+        use PaymentPosting as P;
+        let count = match posting {
+            P::Cover => &mut self.cover,
+            P::PostCover | P::Book => &mut self.book,
+            P::Suspend => &mut self.suspend,
+            P::Reserve | P::Post | P::Void | P::VoidCover | P::Collect(_) | P::Assign(_) | P::Repay => {
+                return false;
+            }
+        };
+        count.checked_add(1).map(|next| *count = next).is_some()
+    }
+}
 
 /// Hashes the parts to a version 4 UUID, which is valid as a UETR and is never an id that the ledger reserves.
 fn derive(parts: &[&[u8]]) -> u128 {
@@ -49,16 +76,16 @@ impl PaymentId {
     }
 
     /// Returns the id of one of this payment's ledger transfers.
-    pub(crate) fn transfer(self, posting: PaymentPosting) -> TransferId {
+    pub(crate) fn transfer(self, posting: PaymentPosting, consumed: ConsumedIds) -> TransferId {
         let (name, attempt) = match posting {
             PaymentPosting::Reserve => return TransferId::new(self.0),
             PaymentPosting::Post => ("post", 0),
             PaymentPosting::Void => ("void", 0),
-            PaymentPosting::Cover => ("cover", 0),
-            PaymentPosting::PostCover | PaymentPosting::Book => ("book", 0),
+            PaymentPosting::Cover => ("cover", consumed.cover),
+            PaymentPosting::PostCover | PaymentPosting::Book => ("book", consumed.book),
             PaymentPosting::VoidCover => ("void cover", 0),
             PaymentPosting::Collect(attempt) => ("collect", attempt),
-            PaymentPosting::Suspend => ("suspend", 0),
+            PaymentPosting::Suspend => ("suspend", consumed.suspend),
             PaymentPosting::Assign(attempt) => ("assign", attempt),
             PaymentPosting::Repay => ("repay", 0),
         };
@@ -115,12 +142,13 @@ pub(crate) fn fresh_message_id() -> String {
 
 /// Returns the SHA-256 hash in hexadecimal.
 pub(crate) fn hash(bytes: &[u8]) -> String {
-    hex(&Sha256::digest(bytes))
+    // Without SHA instructions, `ring` is about twice as fast as `sha2`.
+    hex(ring::digest::digest(&ring::digest::SHA256, bytes).as_ref())
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut text, byte| {
-        let _infallible = write!(text, "{byte:02x}");
-        text
-    })
+    let digit = |nibble: u8| char::from(b"0123456789abcdef"[usize::from(nibble)]);
+    let mut text = String::with_capacity(bytes.len() * 2);
+    text.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
+    text
 }

@@ -5,7 +5,6 @@
 
 use crate::config::SchemeAccounts;
 use crate::error::InterbankError;
-use crate::ids::PaymentId;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
@@ -54,14 +53,17 @@ impl SchemeLedger {
     pub(crate) async fn prepare(&self) -> Result<(), InterbankError> {
         let ids = [self.accounts.settlement, self.accounts.in_doubt, self.accounts.suspense];
         let found = self.client.lookup_accounts(&ids).await?;
-        let limits = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
-            .with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
-            .with(AccountFlags::CLOSED);
+        let limits =
+            AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS.with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
         for ((id, found), code) in ids.into_iter().zip(found).zip(FIRST_ACCOUNT_CODE..) {
             let invalid = |cause: &str| Err(InterbankError::invalid(format!("account {id}"), cause));
             if let Some(account) = found {
                 if account.ledger != self.currency || account.flags.intersects(limits) {
-                    return invalid("it must be open, in the scheme's currency and without a balance limit");
+                    return invalid("it must be in the scheme's currency and without a balance limit");
+                }
+                // A standby must still take over, so that the other payments continue.
+                if account.flags.contains(AccountFlags::CLOSED) {
+                    tracing::error!(%id, "the account is closed; payments that need it stall or are rejected");
                 }
                 continue;
             }
@@ -129,11 +131,11 @@ impl SchemeLedger {
             P::Assign(_) | P::Repay => ((suspense, customer), F::NONE, None, ASSIGNMENT_CODE),
         };
         Transfer {
-            id: payment.id.transfer(posting),
+            id: payment.transfer_id(posting),
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(payment.terms.amount),
-            pending_id: pending.map(|pending| payment.id.transfer(pending)).unwrap_or_default(),
+            pending_id: pending.map(|pending| payment.transfer_id(pending)).unwrap_or_default(),
             // Links a return with its payment in the customer's statement.
             user_data_128: payment.follow_up.original.unwrap_or(payment.id).get(),
             ledger: self.currency,
@@ -146,22 +148,27 @@ impl SchemeLedger {
     /// Makes a posting, or finds that it was made before. After an error the outcome is unknown.
     pub(crate) async fn post(
         &self,
-        payment: &PaymentRecord,
+        payment: &mut PaymentRecord,
         posting: PaymentPosting,
     ) -> Result<PostingResult, InterbankError> {
         use {CreateTransferStatus as S, PaymentPosting as P};
         if posting == P::Repay {
             return self.repay(payment).await;
         }
-        let outcomes = self.client.create_transfers(&[self.transfer(payment, posting)]).await?;
-        let status =
-            outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?.status;
+        let status = loop {
+            let outcomes = self.client.create_transfers(&[self.transfer(payment, posting)]).await?;
+            let outcome =
+                outcomes.first().ok_or_else(|| InterbankError::unavailable("ledger", "no result"))?;
+            if outcome.status != S::IdAlreadyFailed || !payment.follow_up.consumed_ids.advance(posting) {
+                break outcome.status;
+            }
+        };
         let exists = status.tells_of_the_id() && status != S::IdAlreadyFailed;
         let event = match (posting, status) {
             // An order with other details must not adopt the reservation of an earlier one.
             (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
                 let open = if status == S::Exists { PaymentEvent::Done } else { PaymentEvent::Refused };
-                self.end_of_reservation(payment.id).await?.unwrap_or(open)
+                self.end_of_reservation(payment).await?.unwrap_or(open)
             }
             (_, S::Created)
             | (P::Post | P::PostCover, S::PendingTransferAlreadyPosted)
@@ -170,15 +177,31 @@ impl SchemeLedger {
             }
             (P::Void | P::VoidCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
             _ if exists && posting != P::Reserve => PaymentEvent::Done,
+            // Booking in place of a cover that is still open would leave it reserved for ever.
+            (P::PostCover, _)
+                if ![S::PendingTransferAlreadyVoided, S::PendingTransferNotFound].contains(&status) =>
+            {
+                PaymentEvent::Hold
+            }
             _ => PaymentEvent::Refused,
         };
-        let reason = PaymentReason::new(reason_code(status), format!("the ledger returned {status}"));
+        // The other bank must not be told that the customer's account is closed if the bank's own is.
+        let own_account_closed = if payment.kind.is_outgoing() {
+            S::CreditAccountAlreadyClosed
+        } else {
+            S::DebitAccountAlreadyClosed
+        };
+        let code = if status == own_account_closed { reason::NOT_SPECIFIED } else { reason_code(status) };
+        let reason = PaymentReason::new(code, format!("the ledger returned {status}"));
         Ok((event, Some(reason).filter(|_| event != PaymentEvent::Done)))
     }
 
     /// Finds out whether a reservation that already exists has been posted or voided.
-    async fn end_of_reservation(&self, id: PaymentId) -> Result<Option<PaymentEvent>, InterbankError> {
-        let ids = [PaymentPosting::Post, PaymentPosting::Void].map(|posting| id.transfer(posting));
+    async fn end_of_reservation(
+        &self,
+        payment: &PaymentRecord,
+    ) -> Result<Option<PaymentEvent>, InterbankError> {
+        let ids = [PaymentPosting::Post, PaymentPosting::Void].map(|posting| payment.transfer_id(posting));
         let found = self.client.lookup_transfers(&ids).await?;
         let events = [PaymentEvent::AlreadyPosted, PaymentEvent::AlreadyVoided];
         Ok(found.iter().zip(events).find(|(transfer, _)| transfer.is_some()).map(|(_, event)| event))
@@ -186,7 +209,7 @@ impl SchemeLedger {
 
     async fn repay(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
         let event = json!({
-            "id": payment.id.transfer(PaymentPosting::Repay).to_string(),
+            "id": payment.transfer_id(PaymentPosting::Repay).to_string(),
             "loan_id": payment.loan.unwrap_or_default().to_string(),
             "amount": payment.terms.amount.to_string(),
         });

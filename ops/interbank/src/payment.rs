@@ -1,8 +1,9 @@
 //! The record of a payment, as the store keeps it and as the API and the pages show it.
 
-use crate::ids::PaymentId;
+use crate::ids::{ConsumedIds, PaymentId};
 use crate::iso;
-use crate::machine::{PaymentPhase, PaymentState};
+use crate::machine::{PaymentPhase, PaymentPosting, PaymentState};
+use fen_book::TransferId;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
@@ -105,7 +106,7 @@ pub(crate) enum RecallStatus {
 }
 
 /// The latest recall of a payment: ours for an outgoing payment, the other bank's for an incoming one.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct PaymentRecall {
     pub(crate) id: String,
     pub(crate) reason: String,
@@ -117,7 +118,7 @@ pub(crate) struct PaymentRecall {
 }
 
 /// A clerk's proposal to end doubt without a message, which a second clerk must confirm.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ProposedOutcome {
     pub(crate) is_settled: bool,
     pub(crate) by: String,
@@ -159,7 +160,7 @@ pub(crate) struct MessageReferences {
 }
 
 /// A payment's events other than its settlement. Empty for most payments.
-#[derive(Clone, Default, Debug, Serialize, Deserialize)]
+#[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct PaymentFollowUp {
     pub(crate) approved_by: Option<String>,
@@ -177,6 +178,15 @@ pub(crate) struct PaymentFollowUp {
     pub(crate) awaits_screening: bool,
     /// The ids of messages that were rejected as duplicates. A status for one is not about this payment.
     pub(crate) duplicates: Vec<String>,
+    /// The ledger's rejection of a transfer that the payment cannot do without, until a retry succeeds.
+    pub(crate) stalled: Option<String>,
+    pub(crate) consumed_ids: ConsumedIds,
+}
+
+impl PaymentFollowUp {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// A payment or return in either direction.
@@ -203,6 +213,7 @@ pub(crate) struct PaymentRecord {
     pub(crate) changed_ms: i64,
     /// The clearing house's statement that lists the payment.
     pub(crate) statement: Option<String>,
+    #[serde(default, skip_serializing_if = "PaymentFollowUp::is_empty")]
     pub(crate) follow_up: PaymentFollowUp,
     pub(crate) history: Vec<HistoryLine>,
 }
@@ -253,6 +264,11 @@ impl PaymentRecord {
         self.note(text).message = Some(hash.to_owned());
     }
 
+    /// Returns the current id of one of the payment's ledger transfers.
+    pub(crate) fn transfer_id(&self, posting: PaymentPosting) -> TransferId {
+        self.id.transfer(posting, self.follow_up.consumed_ids)
+    }
+
     pub(crate) fn money(&self) -> iso::Money {
         iso::Money { minor: self.terms.amount, currency: self.terms.currency.clone() }
     }
@@ -285,6 +301,7 @@ impl PaymentRecord {
     pub(crate) const fn status(&self) -> &'static str {
         use PaymentPhase as P;
         match self.state.phase {
+            _ if self.follow_up.stalled.is_some() => "stalled",
             P::Held => "held",
             P::Sent => "sent",
             P::Accepted => "accepted",
@@ -311,6 +328,16 @@ impl PaymentRecord {
             | P::Assigning
             | P::Repaying => "processing",
         }
+    }
+
+    /// Returns the fields that the response to a request with many orders has for each.
+    pub(crate) fn summary(&self) -> Value {
+        let name = |party: &PaymentParty| json!({"name": party.name});
+        json!({
+            "id": self.id, "kind": self.kind, "status": self.status(), "reason": self.reason,
+            "order_id": self.order_id, "amount": self.money().decimal(), "currency": self.terms.currency,
+            "debtor": name(&self.terms.debtor), "creditor": name(&self.terms.creditor),
+        })
     }
 
     /// Returns the payment as the API shows it.

@@ -7,6 +7,7 @@
 //! A rejection of the record itself, for example on a closed account, consumes its id. Writers skip such a position once
 //! the accounts are open again, but never so many that readers would miss the next record.
 
+use fen_api::Network;
 use fen_book::{
     AccountFlags, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -42,6 +43,25 @@ pub(crate) fn customer_of(account: u128) -> u64 {
     }
 }
 
+/// A ledger that holds record logs.
+pub(crate) trait RecordLedger: Connection {
+    /// Looks up transfers between two of the bank's own accounts. A cluster needs only the shards that store them.
+    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError>;
+}
+
+impl RecordLedger for Network {
+    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+        <dyn Connection>::transfers(self, ids)
+    }
+}
+
+#[cfg(test)]
+impl RecordLedger for fen_ledger::Ledger {
+    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+        <dyn Connection>::transfers(self, ids)
+    }
+}
+
 /// The result of [`RecordLog::append`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Appended {
@@ -52,6 +72,8 @@ pub(crate) enum Appended {
     /// A linked transfer was rejected with this status, and nothing was posted.
     Rejected(Status),
 }
+
+type RecordLookup<'a> = &'a dyn Fn(Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError>;
 
 /// A cursor at the end of the records that have been read.
 #[derive(Clone, Debug)]
@@ -77,10 +99,19 @@ impl RecordLog {
 
     /// Returns the records after the cursor, and advances it.
     pub(crate) fn read(&mut self, ledger: &dyn Connection) -> Result<Vec<Transfer>, ConnectionError> {
+        self.read_with(&|ids| ledger.transfers(ids))
+    }
+
+    /// Like [`Self::read`], for a log between two accounts of which every shard holds a part. It needs only one shard.
+    pub(crate) fn read_local(&mut self, ledger: &dyn RecordLedger) -> Result<Vec<Transfer>, ConnectionError> {
+        self.read_with(&|ids| ledger.records(ids))
+    }
+
+    fn read_with(&mut self, look_up: RecordLookup<'_>) -> Result<Vec<Transfer>, ConnectionError> {
         let (mut records, mut window) = (Vec::new(), WINDOW_MIN);
         loop {
             let positions = self.next..self.next + window;
-            let found = ledger.transfers(positions.clone().map(|position| self.id(position)).collect())?;
+            let found = look_up(positions.clone().map(|position| self.id(position)).collect())?;
             for (position, record) in positions.clone().zip(found) {
                 if let Some(record) = record {
                     records.push(record);

@@ -24,6 +24,7 @@ mod tests;
 pub use crate::cards::{ApiError, ApiRequest};
 pub use routes::request;
 
+use crate::cipher::StateCipher;
 use crate::record_log::customer_of;
 use alerts::{AlertSubject, CustomerAlerts, alert_for, screen_customers};
 use cases::{Alert, Cases, ScreeningCase};
@@ -176,9 +177,14 @@ fn repeats(alert: &Alert, own: &ScreeningCase) -> bool {
 impl Screening {
     /// Opens the service on a directory, and loads the lists in force. Invalid lists are not an error, but a
     /// [`Verdict::NoList`].
-    pub fn open(config: &ScreeningConfig, directory: &Path, bank: ScreenedBank) -> Result<Self, ApiError> {
+    pub(crate) fn open(
+        config: &ScreeningConfig,
+        directory: &Path,
+        cipher: Arc<StateCipher>,
+        bank: ScreenedBank,
+    ) -> Result<Self, ApiError> {
         let registry = Registry::open(directory.join("lists"))?;
-        let cases = Mutex::new(Cases::open(directory.join("cases.jsonl"))?);
+        let cases = Mutex::new(Cases::open(directory.join("cases"), cipher)?);
         let lists = registry.load(&bank).map(Arc::new).map_err(|error| error.to_string());
         let state = ScreeningState {
             lists,

@@ -3,13 +3,14 @@
 
 use crate::api::{ActiveServices, InterbankApi};
 use crate::cards::Cards;
+use crate::cipher::StateCipher;
 use crate::config::{InterbankConfig, PaymentRules, bank_key};
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
 use crate::http::{self, TlsIdentity};
 use crate::ledger::SchemeLedger;
 use crate::screening::{ScreenedBank, Screening};
-use crate::store::{PaymentStore, StoreTable};
+use crate::store::{PaymentStore, SCHEME_SETTINGS_KEY, StoreTable};
 use crate::transport::SchemeTransport;
 use fen_api::{Client, ClientOptions, ClientSecurity, Network, Token};
 use fen_book::LedgerCode;
@@ -52,8 +53,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     let (rules, transport) = (Arc::new(config.rules()?), SchemeTransport::new(&config.transport)?);
     let client = connect(&config)?;
     let network = Arc::new(Network::on(Handle::current(), client.clone()));
-    let cards = config.cards.as_ref().map(|cards| Cards::open(cards, network.clone())).transpose();
-    let cards = cards.map_err(|error| InterbankError::invalid("cards", error))?;
+    let cards = config.cards.as_ref().map(|cards| Cards::new(cards, network.clone()));
     let api = Arc::new(InterbankApi { users: config.user.clone(), active: OnceLock::new() });
     let tls = config
         .tls
@@ -75,11 +75,14 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
         tracing::warn!(%error, "waiting for the ledger");
         tokio::time::sleep(HOUSEKEEPING_INTERVAL).await;
     }
-    let screening = start_screening(&config, &rules, network).await?;
+    let screening = start_screening(&config, &rules, network, store.cipher()).await?;
     let (engine, outbox) = PaymentEngine::start(rules, store, ledger, screening).await?;
     transport.start(engine.clone(), outbox).await?;
     tokio::spawn(engine.clone().run_timers());
     tokio::spawn(engine.clone().follow_position());
+    if let Some(days) = config.retention_days {
+        tokio::spawn(engine.clone().run_retention(days.get()));
+    }
     api.active.get_or_init(|| Arc::new(ActiveServices { engine: engine.clone(), cards }));
     tracing::info!(scheme = engine.rules.profile.name, listen = %config.listen, "ready");
     loop {
@@ -91,8 +94,14 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
 }
 
 async fn wait_for_store(config: &InterbankConfig) -> Result<PaymentStore, InterbankError> {
+    let keys = config.keys()?;
+    if keys.is_none() {
+        tracing::warn!(
+            "anyone who can read the state directory can decrypt it: the configuration has no `key`"
+        );
+    }
     let open = || {
-        PaymentStore::open(&config.state)
+        PaymentStore::open(&config.state, keys.as_ref())
             .map_err(|error| InterbankError::unavailable(config.state.display(), error))
     };
     if let Some(store) = open()? {
@@ -115,14 +124,17 @@ async fn check_settings(store: &PaymentStore, rules: &PaymentRules) -> Result<()
         "bank {bank}, clearing house {clearing_house}, {}, accounts {}, {} and {}",
         rules.profile.currency, accounts.settlement, accounts.in_doubt, accounts.suspense
     );
-    match store.get(StoreTable::Settings, b"scheme")? {
+    match store.get(StoreTable::Settings, SCHEME_SETTINGS_KEY)? {
         Some(first) if first == settings.as_bytes() => Ok(()),
         Some(first) => Err(InterbankError::invalid(
             "state",
             format!("it belongs to {}", String::from_utf8_lossy(&first)),
         )),
         None => {
-            store.commit(vec![StoreTable::Settings.put(b"scheme", settings.into_bytes())]).durable().await
+            store
+                .commit(vec![StoreTable::Settings.put(SCHEME_SETTINGS_KEY, settings.into_bytes())])
+                .durable()
+                .await
         }
     }
 }
@@ -131,6 +143,7 @@ async fn start_screening(
     config: &InterbankConfig,
     rules: &Arc<PaymentRules>,
     network: Arc<Network>,
+    cipher: Arc<StateCipher>,
 ) -> Result<Option<Arc<Screening>>, InterbankError> {
     let Some(settings) = config.screening.clone() else {
         tracing::warn!("payments are not screened: the configuration has no table [screening]");
@@ -143,7 +156,8 @@ async fn start_screening(
         registry: [rules.accounts.in_doubt, rules.accounts.suspense],
         account_of: Box::new(move |number| rules.account(number)),
     };
-    let opened = tokio::task::spawn_blocking(move || Screening::open(&settings, &directory, bank)).await;
+    let opened =
+        tokio::task::spawn_blocking(move || Screening::open(&settings, &directory, cipher, bank)).await;
     let opened = opened.map_err(|error| InterbankError::unavailable("screening", error))?;
     let screening = Arc::new(opened.map_err(|error| InterbankError::unavailable("screening", error))?);
     let background = screening.clone();

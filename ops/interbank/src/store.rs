@@ -1,6 +1,6 @@
 //! The state directory: a key-value store for messages and payments.
 //!
-//! `journal` holds the data. `index` maps each key to the place of its latest value, and is rebuilt from the
+//! `journal` holds the data, with [encrypted](crate::cipher) values. Keys are only ids and hashes. `index` maps each key to the place of its latest value, and is rebuilt from the
 //! journal if it is missing. Recent changes are looked up in memory until a background thread has moved them to
 //! the index, so memory use does not grow with the number of payments.
 //!
@@ -8,9 +8,14 @@
 //! their calls; concurrent ones share a flush. After a failed write, every later commit fails.
 
 mod journal;
+mod segments;
 
+use crate::cipher::StateCipher;
 use crate::error::InterbankError;
+use crate::payment::now_ms;
+use fen_encryption::Keys;
 use journal::{KeyChange, ValueLocation};
+use segments::JournalSegments;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
@@ -28,6 +33,11 @@ const INDEX_INTERVAL: Duration = Duration::from_secs(1);
 const INDEX_CACHE_BYTES: u64 = 256 << 20;
 /// The key under which the index records how much of the journal it covers. No table has the number 0.
 const INDEXED_KEY: &[u8] = b"\0";
+/// The number of values that are copied out of expired segments while commits wait.
+const COPIED_VALUES_MAX: usize = 256;
+
+/// The key in [`StoreTable::Settings`] of the settings that must not change.
+pub(crate) const SCHEME_SETTINGS_KEY: &[u8] = b"scheme";
 
 /// Locks a mutex whose data stays consistent if a holder panics.
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -104,8 +114,13 @@ struct RecentChanges {
 }
 
 struct StoreFiles {
-    journal: File,
+    journal: JournalSegments,
+    cipher: Arc<StateCipher>,
+    /// The end of the journal. It is locked from an append until the changes are in `recent`.
+    end: Mutex<u64>,
     index: sled::Db,
+    /// The end of the part of the journal that the index covers. It is locked while the index changes.
+    indexed: Mutex<u64>,
     recent: Mutex<RecentChanges>,
     failure: OnceLock<String>,
 }
@@ -134,7 +149,7 @@ fn open_index(path: &Path) -> io::Result<sled::Db> {
 
 impl PaymentStore {
     /// Opens the directory, or returns `None` while another instance holds it.
-    pub(crate) fn open(directory: &Path) -> io::Result<Option<Self>> {
+    pub(crate) fn open(directory: &Path, keys: Option<&Keys>) -> io::Result<Option<Self>> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let lock = open_file(&directory.join("lock"))?;
         match lock.try_lock() {
@@ -142,19 +157,24 @@ impl PaymentStore {
             Err(TryLockError::WouldBlock) => return Ok(None),
             Err(TryLockError::Error(error)) => return Err(error),
         }
-        let journal = open_file(&directory.join("journal"))?;
+        let journal = directory.join("journal");
+        let cipher = Arc::new(StateCipher::open(directory, keys, !journal.try_exists()?)?);
+        fs::create_dir_all(&journal)?;
+        let journal = JournalSegments::open(journal, now_ms())?;
         File::open(directory)?.sync_all()?;
         let index = open_index(&directory.join("index"))?;
         let indexed = index.get(INDEXED_KEY)?.and_then(|bytes| <[u8; 8]>::try_from(&*bytes).ok());
-        let end = journal::replay(&journal, indexed.map_or(0, u64::from_le_bytes), &mut |changes| {
+        let end = journal.replay(indexed.map_or(0, u64::from_le_bytes), &mut |changes| {
             changes.iter().try_for_each(|(key, location)| write_index(&index, key, *location))
         })?;
         let recent = Mutex::new(RecentChanges { end, ..RecentChanges::default() });
-        let files = Arc::new(StoreFiles { journal, index, recent, failure: OnceLock::new() });
+        let (end, indexed) = (Mutex::new(end), Mutex::new(0));
+        let files =
+            Arc::new(StoreFiles { journal, cipher, end, index, indexed, recent, failure: OnceLock::new() });
         let ((queue, commits), (running, stopped)) = (mpsc::channel(), mpsc::channel());
         let (writer, indexer) = (files.clone(), files.clone());
         let threads = vec![
-            thread::Builder::new().spawn(move || writer.record(writer.write(&commits, end)))?,
+            thread::Builder::new().spawn(move || writer.record(writer.write(&commits)))?,
             thread::Builder::new().spawn(move || indexer.record(indexer.maintain_index(&stopped)))?,
         ];
         Ok(Some(Self { files, senders: Some((queue, running)), threads, _lock: lock }))
@@ -177,15 +197,8 @@ impl PaymentStore {
 
     pub(crate) fn get(&self, table: StoreTable, key: &[u8]) -> io::Result<Option<Vec<u8>>> {
         let key = table.key(key);
-        let recent = {
-            let recent = locked(&self.files.recent);
-            recent.newest.get(&key).or_else(|| recent.moving.get(&key)).copied()
-        };
-        let location = match recent {
-            Some(location) => location,
-            None => self.files.index.get(&key)?.and_then(|bytes| ValueLocation::from_bytes(&bytes)),
-        };
-        location.map(|location| location.read(&self.files.journal)).transpose()
+        let record = self.files.location(&key)?.map(|location| self.files.journal.read(location));
+        record.map(|record| self.files.cipher.decrypt(&key, record?)).transpose()
     }
 
     /// Returns up to `limit` keys in order, beginning at `from`, that start with `prefix`.
@@ -219,6 +232,45 @@ impl PaymentStore {
     pub(crate) fn all_keys(&self, table: StoreTable) -> io::Result<Vec<Vec<u8>>> {
         self.keys(table, b"", b"", usize::MAX)
     }
+
+    /// Returns the directory's data key, for files other than the journal.
+    pub(crate) fn cipher(&self) -> Arc<StateCipher> {
+        self.files.cipher.clone()
+    }
+
+    /// Returns the end of the part of the journal that was written before `before_ms` and can be deleted, if any.
+    pub(crate) fn expired_end(&self, before_ms: i64, now_ms: i64) -> io::Result<Option<u64>> {
+        // Without this, the last segment of an idle service would never end.
+        self.files.append(&mut locked(&self.files.end), &[], now_ms)?;
+        Ok(self.files.journal.expired_end(before_ms))
+    }
+
+    /// Deletes the values before an [`expired_end`](Self::expired_end), except those with the `needed` keys. It blocks.
+    pub(crate) fn delete_before(&self, expired_end: u64, needed: &[(StoreTable, Vec<u8>)]) -> io::Result<()> {
+        let files = &*self.files;
+        for keys in needed.chunks(COPIED_VALUES_MAX) {
+            let (mut end, mut entries) = (locked(&files.end), Vec::new());
+            for key in keys.iter().map(|(table, key)| table.key(key)) {
+                if let Some(old) = files.location(&key)?.filter(|location| location.position < expired_end) {
+                    journal::encode(&mut entries, &key, Some(&files.journal.read(old)?))?;
+                }
+            }
+            files.append(&mut end, &entries, now_ms())?;
+        }
+        files.update_index()?;
+        let mut forget = |changes: Vec<KeyChange>| {
+            let _index = locked(&files.indexed);
+            for (key, _) in changes {
+                if files.indexed_location(&key)?.is_some_and(|location| location.position < expired_end) {
+                    files.index.remove(key)?;
+                }
+            }
+            Ok(())
+        };
+        while files.journal.delete_first(&mut forget, &|| Ok(files.index.flush().map(drop)?))? < expired_end {
+        }
+        Ok(())
+    }
 }
 
 impl Drop for PaymentStore {
@@ -245,24 +297,50 @@ impl StoreFiles {
         }
     }
 
+    fn indexed_location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
+        Ok(self.index.get(key)?.and_then(|bytes| ValueLocation::from_bytes(&bytes)))
+    }
+
+    fn location(&self, key: &[u8]) -> io::Result<Option<ValueLocation>> {
+        let recent = {
+            let recent = locked(&self.recent);
+            recent.newest.get(key).or_else(|| recent.moving.get(key)).copied()
+        };
+        recent.map_or_else(|| self.indexed_location(key), Ok)
+    }
+
+    /// Makes entries durable, and then visible. After a failure, the store has failed.
+    fn append(&self, end: &mut u64, entries: &[u8], now_ms: i64) -> io::Result<()> {
+        if let Some(failure) = self.failure.get() {
+            return Err(io::Error::other(failure.clone()));
+        }
+        let changes = self.journal.writable(*end, now_ms).and_then(|segment| {
+            if entries.is_empty() { Ok(Vec::new()) } else { journal::append(&segment, end, entries) }
+        });
+        let changes = changes.inspect_err(|error| drop(self.failure.set(error.to_string())))?;
+        let mut recent = locked(&self.recent);
+        recent.newest.extend(changes);
+        recent.end = *end;
+        Ok(())
+    }
+
     /// Appends the queued commits until the queue closes or a write fails.
-    fn write(&self, commits: &mpsc::Receiver<QueuedCommit>, mut end: u64) -> io::Result<()> {
+    fn write(&self, commits: &mpsc::Receiver<QueuedCommit>) -> io::Result<()> {
+        let mut entries = Vec::new();
         while let Ok(first) = commits.recv() {
-            let (mut entries, mut waiting) = (Vec::new(), Vec::new());
+            let mut waiting = Vec::new();
+            entries.clear();
             for (writes, done) in std::iter::once(first).chain(commits.try_iter()) {
-                for write in writes {
-                    journal::encode(&mut entries, &write.key, write.value.as_deref())?;
+                for StoreWrite { key, value } in writes {
+                    let record = value.map(|value| self.cipher.encrypt(&key, &value)).transpose()?;
+                    journal::encode(&mut entries, &key, record.as_deref())?;
                 }
                 waiting.push(done);
                 if entries.len() >= FRAME_BYTES_MAX {
                     break;
                 }
             }
-            let changes: Vec<KeyChange> = journal::append(&self.journal, &mut end, &entries)?;
-            let mut recent = locked(&self.recent);
-            recent.newest.extend(changes);
-            recent.end = end;
-            drop(recent);
+            self.append(&mut locked(&self.end), &entries, now_ms())?;
             for done in waiting {
                 let _nobody_waits = done.send(());
             }
@@ -271,24 +349,33 @@ impl StoreFiles {
     }
 
     fn maintain_index(&self, stopped: &mpsc::Receiver<()>) -> io::Result<()> {
-        let mut indexed = 0;
         while stopped.recv_timeout(INDEX_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-            let (moving, end) = {
-                let mut recent = locked(&self.recent);
-                recent.moving = Arc::new(std::mem::take(&mut recent.newest));
-                (recent.moving.clone(), recent.end)
-            };
-            if end == indexed {
-                continue;
+            self.update_index()?;
+        }
+        Ok(())
+    }
+
+    /// Moves the recent changes to the index. After a failure, the store has failed.
+    fn update_index(&self) -> io::Result<()> {
+        let mut indexed = locked(&self.indexed);
+        let (moving, end) = {
+            let mut recent = locked(&self.recent);
+            if recent.end == *indexed || self.failure.get().is_some() {
+                return self.failure.get().map_or(Ok(()), |failure| Err(io::Error::other(failure.clone())));
             }
+            recent.moving = Arc::new(std::mem::take(&mut recent.newest));
+            (recent.moving.clone(), recent.end)
+        };
+        let write = || -> io::Result<()> {
             moving.iter().try_for_each(|(key, location)| write_index(&self.index, key, *location))?;
             // The position may reach the disk only after the changes that it covers.
             self.index.flush()?;
             self.index.insert(INDEXED_KEY, &end.to_le_bytes()[..])?;
-            self.index.flush()?;
-            locked(&self.recent).moving = Arc::default();
-            indexed = end;
-        }
+            Ok(self.index.flush().map(drop)?)
+        };
+        write().inspect_err(|error| drop(self.failure.set(error.to_string())))?;
+        locked(&self.recent).moving = Arc::default();
+        *indexed = end;
         Ok(())
     }
 }
@@ -300,21 +387,24 @@ mod tests {
     /// Writes three commits, and returns the journal and its length after the second.
     async fn three_commits() -> (Vec<u8>, usize) {
         let directory = tempfile::tempdir().unwrap();
-        let store = PaymentStore::open(directory.path()).unwrap().unwrap();
-        let (table, journal) = (StoreTable::Inbox, directory.path().join("journal"));
+        let store = PaymentStore::open(directory.path(), None).unwrap().unwrap();
+        let mut segments = fs::read_dir(directory.path().join("journal")).unwrap();
+        let (table, journal) = (StoreTable::Inbox, segments.next().unwrap().unwrap().path());
         store.commit(vec![table.put(b"a", b"1".to_vec())]).durable().await.unwrap();
         store.commit(vec![table.put(b"b", b"2".to_vec())]).durable().await.unwrap();
         let second = fs::read(&journal).unwrap().len();
         store.commit(vec![table.delete(b"a"), table.put(b"c", b"3".to_vec())]).durable().await.unwrap();
         assert_eq!(store.all_keys(table).unwrap(), [b"b", b"c"]);
-        assert!(PaymentStore::open(directory.path()).unwrap().is_none(), "a second instance must wait");
+        assert!(PaymentStore::open(directory.path(), None).unwrap().is_none(), "a second instance must wait");
         (fs::read(&journal).unwrap(), second)
     }
 
     fn keys_after_restart(journal: &[u8]) -> io::Result<Vec<Vec<u8>>> {
         let directory = tempfile::tempdir().unwrap();
-        fs::write(directory.path().join("journal"), journal).unwrap();
-        PaymentStore::open(directory.path())?.unwrap().all_keys(StoreTable::Inbox)
+        StateCipher::open(directory.path(), None, true).unwrap();
+        fs::create_dir(directory.path().join("journal")).unwrap();
+        fs::write(directory.path().join("journal/00000000000000000000-0"), journal).unwrap();
+        PaymentStore::open(directory.path(), None)?.unwrap().all_keys(StoreTable::Inbox)
     }
 
     #[tokio::test]
@@ -324,6 +414,27 @@ mod tests {
         for length in [second, second + 7, second + 29, journal.len() - 1] {
             assert_eq!(keys_after_restart(&journal[..length]).unwrap(), [b"a", b"b"], "cut at {length}");
         }
+    }
+
+    #[tokio::test]
+    async fn index_is_rebuilt_from_all_segments_and_a_missing_one_is_reported() {
+        let (directory, table) = (tempfile::tempdir().unwrap(), StoreTable::Inbox);
+        let open = || PaymentStore::open(directory.path(), None).map(Option::unwrap);
+        let store = open().unwrap();
+        for day in 1..=3_u8 {
+            store.commit(vec![table.put(&[day], vec![day])]).durable().await.unwrap();
+            store.expired_end(0, now_ms() + i64::from(day) * 100_000_000).unwrap();
+        }
+        drop(store);
+        fs::remove_dir_all(directory.path().join("index")).unwrap();
+        let store = open().unwrap();
+        assert_eq!([1, 2, 3].map(|day| store.get(table, &[day]).unwrap().unwrap()), [[1], [2], [3]]);
+        drop(store);
+        let segments = fs::read_dir(directory.path().join("journal")).unwrap();
+        let mut segments: Vec<_> = segments.map(|entry| entry.unwrap().path()).collect();
+        segments.sort();
+        fs::remove_file(&segments[1]).unwrap();
+        assert_eq!(open().err().unwrap().kind(), io::ErrorKind::InvalidData);
     }
 
     #[tokio::test]

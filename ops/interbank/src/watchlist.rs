@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A list of payments for staff.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum WorkList {
+    Stalled,
     InDoubt,
     Held,
     Suspense,
@@ -18,7 +19,8 @@ pub(crate) enum WorkList {
 
 impl WorkList {
     /// Each list with its name in the API and its heading.
-    pub(crate) const ALL: [(Self, &'static str, &'static str); 6] = [
+    pub(crate) const ALL: [(Self, &'static str, &'static str); 7] = [
+        (Self::Stalled, "stalled", "Stalled"),
         (Self::InDoubt, "in_doubt", "In doubt"),
         (Self::Held, "held", "Held"),
         (Self::Suspense, "suspense", "In suspense"),
@@ -29,6 +31,7 @@ impl WorkList {
 
     fn contains(self, payment: &PaymentRecord) -> bool {
         match self {
+            Self::Stalled => payment.follow_up.stalled.is_some(),
             Self::InDoubt => payment.state.is_in_doubt(),
             Self::Held => payment.state.phase == PaymentPhase::Held,
             Self::Suspense => payment.is_in_suspense(),
@@ -69,7 +72,9 @@ impl Watchlist {
         self.schedule(payment.id, None);
         if WorkList::any_contains(payment) {
             let is_listed = WorkList::ALL.map(|(list, ..)| list.contains(payment));
-            let watched = WatchedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem: None };
+            let is_stalled = payment.follow_up.stalled.is_some();
+            let problem = is_stalled.then(|| self.payments.get_mut(&payment.id)?.problem.take()).flatten();
+            let watched = WatchedPayment { is_listed, sent_ms: payment.sent_ms, due_ms: None, problem };
             self.payments.insert(payment.id, watched);
             self.schedule(payment.id, due_ms);
         } else {

@@ -4,7 +4,7 @@ use serde_json::Value;
 use std::fmt::Write as _;
 
 /// Each metric with its field in the status and its description.
-const METRICS: [(&str, &str, &str); 17] = [
+const METRICS: [(&str, &str, &str); 18] = [
     ("fen_interbank_active", "active", "1 if this instance processes payments, 0 on standby."),
     ("fen_interbank_open", "open", "Payments without a final result."),
     ("fen_interbank_in_doubt", "in_doubt", "Payments whose result is overdue."),
@@ -12,6 +12,11 @@ const METRICS: [(&str, &str, &str); 17] = [
         "fen_interbank_oldest_in_doubt_seconds",
         "oldest_in_doubt_seconds",
         "The age of the oldest payment in doubt.",
+    ),
+    (
+        "fen_interbank_stalled",
+        "stalled",
+        "Payments whose transfer the ledger rejects on the bank's own accounts.",
     ),
     ("fen_interbank_held", "held", "Outgoing payments that wait for approval or screening."),
     ("fen_interbank_suspense", "suspense", "Incoming payments in the suspense account."),

@@ -27,7 +27,7 @@ pub(super) fn work_list(name: &str) -> Result<Option<WorkList>, InterbankError> 
         None if name == "all" => Ok(None),
         None => Err(InterbankError::invalid(
             "list",
-            "expected open, in_doubt, held, suspense, recalls, owed or all",
+            "expected open, stalled, in_doubt, held, suspense, recalls, owed or all",
         )),
     }
 }
@@ -94,11 +94,11 @@ pub(super) async fn call(
     Ok(json_response(200, &value))
 }
 
-/// Places the orders concurrently, and returns a payment or an error for each.
+/// Places the orders concurrently, and returns a summary or an error for each.
 async fn order_all(engine: &PaymentEngine, orders: Vec<OrderRequest>, user: &str) -> Vec<Value> {
     let work = orders.into_iter().map(|order| engine.order(order, user)).collect();
     let results = run_all(work).await.into_iter();
     results
-        .map(|result| result.map_or_else(|error| error_json(&error), |payment| payment.to_json()))
+        .map(|result| result.map_or_else(|error| error_json(&error), |payment| payment.summary()))
         .collect()
 }

@@ -16,9 +16,8 @@ use super::message::{CardMessage, CardMessageKind};
 use super::registry::{ATTEMPTS_MAX, BankAccounts, Card, contended};
 use super::token::check_identifier;
 use super::transaction::{CardStep, CardTransaction, Decline, StepPlan};
-use crate::record_log::{Appended, RecordLog, customer_of, digest, halves};
+use crate::record_log::{Appended, RecordLedger, RecordLog, customer_of, digest, halves};
 use fen_book::{Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags, TransferId};
-use fen_connection::Connection;
 
 const STEP_RECORD_CODE: u16 = 9_701;
 const PURCHASE_CODE: u16 = 9_702;
@@ -70,7 +69,7 @@ pub(super) type StepAndState = (CardStep, CardTransaction);
 
 /// The steps of one transaction that have been read or written so far.
 pub(super) struct TransactionHistory<'a> {
-    ledger: &'a dyn Connection,
+    ledger: &'a dyn RecordLedger,
     card: Card,
     /// The hash of the card and the transaction's id. It is the `user_data_128` of the cardholder's transfers.
     pub(super) reference: u128,
@@ -81,7 +80,11 @@ pub(super) struct TransactionHistory<'a> {
 }
 
 impl<'a> TransactionHistory<'a> {
-    pub(super) fn load(ledger: &'a dyn Connection, card: Card, transaction: &str) -> Result<Self, ApiError> {
+    pub(super) fn load(
+        ledger: &'a dyn RecordLedger,
+        card: Card,
+        transaction: &str,
+    ) -> Result<Self, ApiError> {
         check_identifier("transaction", transaction)?;
         let reference = digest(&[b"transaction", &card.token.0.to_be_bytes(), transaction.as_bytes()]);
         let log = RecordLog::new(reference, customer_of(card.account.get()));
@@ -96,7 +99,7 @@ impl<'a> TransactionHistory<'a> {
     }
 
     fn refresh(&mut self) -> Result<(), ApiError> {
-        for record in self.log.read(self.ledger)? {
+        for record in self.log.read_local(self.ledger)? {
             let unreadable =
                 || ApiError::Unavailable(format!("this release cannot read the card record {}", record.id));
             self.push(decode(&record).ok_or_else(unreadable)?);

@@ -1,19 +1,25 @@
 //! Cards and the bank's card accounts in the ledger.
 //!
-//! A card is a [record log](crate::record_log) named by its token. Each record holds the card's whole state: the
-//! account in `user_data_128`, the programme in `user_data_64`, and 1 in `user_data_32` if the card is blocked.
+//! A card has two [record logs](crate::record_log). Its registration is on the shard that its token selects, with the
+//! account in `user_data_128` and the programme in `user_data_64`. That never changes, so it is cached. Its status is on
+//! the cardholder's shard, with 1 in `user_data_32` if the card is blocked.
 
 use super::api::ApiError;
 use super::config::ProgrammeId;
 use super::token::CardToken;
-use crate::record_log::{Appended, RecordLog, halves};
+use crate::record_log::{Appended, RecordLedger, RecordLog, customer_of, digest, halves};
+use crate::store::locked;
 use fen_book::{Account, AccountFlags, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
 use fen_connection::Connection;
 use fen_terms::Currency;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
 
 const CARD_RECORD_CODE: u16 = 9_700;
 const SETTLEMENT_ACCOUNT_CODE: u16 = 9_700;
 const SUSPENSE_ACCOUNT_CODE: u16 = 9_701;
+/// The number of cached registrations at which the cache starts again.
+const CACHED_CARDS_MAX: usize = 1_000_000;
 /// The number of conflicts with other writers after which a request fails.
 pub(super) const ATTEMPTS_MAX: usize = 64;
 
@@ -82,17 +88,17 @@ fn unknown_card() -> ApiError {
 }
 
 impl Card {
-    fn log(token: CardToken) -> RecordLog {
-        RecordLog::new(token.0, halves(token.0).0)
+    fn status_log(&self) -> RecordLog {
+        RecordLog::new(digest(&[b"status", &self.token.0.to_be_bytes()]), customer_of(self.account.get()))
     }
 
-    fn from_record(token: CardToken, record: &Transfer) -> Option<Self> {
+    fn from_registration(token: CardToken, record: &Transfer) -> Option<Self> {
         Some(Self {
             token,
             account: AccountId::new(record.user_data_128),
             currency: Currency::from_number(record.ledger.get())?,
             programme: ProgrammeId(record.user_data_64),
-            is_blocked: record.user_data_32 != 0,
+            is_blocked: false,
         })
     }
 
@@ -107,43 +113,58 @@ impl Card {
             ..Transfer::default()
         }
     }
+}
 
-    pub(super) fn load(ledger: &dyn Connection, token: CardToken) -> Result<Self, ApiError> {
-        let records = Self::log(token).read(ledger)?;
-        records.last().and_then(|record| Self::from_record(token, record)).ok_or_else(unknown_card)
+/// The registered cards.
+pub(super) struct CardRegistry {
+    pub(super) ledger: Arc<dyn RecordLedger>,
+    registrations: Mutex<HashMap<u128, Card>>,
+}
+
+impl CardRegistry {
+    pub(super) fn new(ledger: Arc<dyn RecordLedger>) -> Self {
+        Self { ledger, registrations: Mutex::default() }
     }
 
-    /// Replaces a card's state with the result of `change`.
-    fn update(
-        ledger: &dyn Connection,
-        token: CardToken,
-        change: &dyn Fn(Option<Self>) -> Result<Self, ApiError>,
-    ) -> Result<Self, ApiError> {
-        let (mut log, mut current) = (Self::log(token), None);
-        for _ in 0..ATTEMPTS_MAX {
-            current =
-                log.read(ledger)?.last().and_then(|record| Self::from_record(token, record)).or(current);
-            let card = change(current)?;
-            let record = Transfer {
-                user_data_128: card.account.get(),
-                user_data_64: card.programme.0,
-                user_data_32: card.is_blocked.into(),
-                ..card.empty_record(CARD_RECORD_CODE)
-            };
-            if current == Some(card) || matches!(log.append(ledger, &record, &[])?, Appended::Done(_)) {
-                return Ok(card);
-            }
+    fn registration_log(token: CardToken) -> RecordLog {
+        RecordLog::new(token.0, halves(token.0).0)
+    }
+
+    /// Returns a card as it was registered.
+    fn registration(&self, token: CardToken) -> Result<Option<Card>, ApiError> {
+        if let Some(card) = locked(&self.registrations).get(&token.0) {
+            return Ok(Some(*card));
         }
-        Err(contended())
+        let records = Self::registration_log(token).read_local(&*self.ledger)?;
+        let card = records.first().and_then(|record| Card::from_registration(token, record));
+        let mut registrations = locked(&self.registrations);
+        if registrations.len() == CACHED_CARDS_MAX {
+            registrations.clear();
+        }
+        registrations.extend(card.map(|card| (token.0, card)));
+        Ok(card)
+    }
+
+    /// Returns a card, and the end of its status log.
+    fn read(&self, token: CardToken) -> Result<(Card, RecordLog), ApiError> {
+        let card = self.registration(token)?.ok_or_else(unknown_card)?;
+        let mut log = card.status_log();
+        let is_blocked = log.read_local(&*self.ledger)?.last().is_some_and(|record| record.user_data_32 != 0);
+        Ok((Card { is_blocked, ..card }, log))
+    }
+
+    pub(super) fn load(&self, token: CardToken) -> Result<Card, ApiError> {
+        Ok(self.read(token)?.0)
     }
 
     /// Registers a card. Its account and programme never change.
     pub(super) fn issue(
-        ledger: &dyn Connection,
+        &self,
         token: CardToken,
         account: AccountId,
         programme: ProgrammeId,
-    ) -> Result<Self, ApiError> {
+    ) -> Result<Card, ApiError> {
+        let ledger: &dyn Connection = &*self.ledger;
         let found = ledger
             .account(account)?
             .ok_or_else(|| ApiError::Invalid("the account does not exist".to_owned()))?;
@@ -157,20 +178,29 @@ impl Card {
                 )
             })?;
         BankAccounts::open(ledger, currency)?;
-        Self::update(ledger, token, &|current| match current {
-            None => Ok(Self { token, account, currency, programme, is_blocked: false }),
-            Some(card) if (card.account, card.programme) == (account, programme) => Ok(card),
-            Some(_) => {
-                Err(ApiError::Conflict("the card is registered with another account or programme".to_owned()))
-            }
-        })
+        let record = Transfer {
+            user_data_128: account.get(),
+            user_data_64: programme.0,
+            ..Card { token, account, currency, programme, is_blocked: false }.empty_record(CARD_RECORD_CODE)
+        };
+        // If the token is registered, this conflicts and changes nothing.
+        Self::registration_log(token).append(ledger, &record, &[])?;
+        let conflict =
+            || ApiError::Conflict("the card is registered with another account or programme".to_owned());
+        let card = Some(self.load(token)?);
+        card.filter(|card| (card.account, card.programme) == (account, programme)).ok_or_else(conflict)
     }
 
-    pub(super) fn set_blocked(
-        ledger: &dyn Connection,
-        token: CardToken,
-        is_blocked: bool,
-    ) -> Result<Self, ApiError> {
-        Self::update(ledger, token, &|current| Ok(Self { is_blocked, ..current.ok_or_else(unknown_card)? }))
+    pub(super) fn set_blocked(&self, token: CardToken, is_blocked: bool) -> Result<Card, ApiError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let (card, mut log) = self.read(token)?;
+            let record = Transfer { user_data_32: is_blocked.into(), ..card.empty_record(CARD_RECORD_CODE) };
+            if card.is_blocked == is_blocked
+                || matches!(log.append(&*self.ledger, &record, &[])?, Appended::Done(_))
+            {
+                return Ok(Card { is_blocked, ..card });
+            }
+        }
+        Err(contended())
     }
 }

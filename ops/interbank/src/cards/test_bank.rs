@@ -2,6 +2,7 @@
 
 use super::registry::BankAccounts;
 use super::{ApiRequest, Cards};
+use crate::record_log::RecordLedger;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Reply, Timestamp, Transfer, TransferId,
 };
@@ -45,6 +46,12 @@ struct FaultyConnection {
     overtaking_responses: Mutex<Vec<Value>>,
 }
 
+impl RecordLedger for FaultyConnection {
+    fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+        <dyn Connection>::transfers(self, ids)
+    }
+}
+
 impl Connection for FaultyConnection {
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
         Connection::submit(&*self.ledger, command)
@@ -80,12 +87,12 @@ impl Connection for FaultyConnection {
 }
 
 /// Sends a request to a new instance, so that no test can rely on an instance's memory.
-fn call(ledger: Arc<dyn Connection>, method: &str, path: &str, body: &Value) -> (u16, Value) {
+fn call(ledger: Arc<dyn RecordLedger>, method: &str, path: &str, body: &Value) -> (u16, Value) {
     static PARSED: std::sync::LazyLock<super::CardsConfig> =
         std::sync::LazyLock::new(|| toml::from_str(CONFIG).unwrap());
     let (path, body) = (format!("/v1/cards{path}"), body.to_string());
     let request = ApiRequest { method, path: &path, body: body.as_bytes(), caller: "processor" };
-    Cards::open(&PARSED, ledger).unwrap().handle(&request).unwrap()
+    Cards::new(&PARSED, ledger).handle(&request).unwrap()
 }
 
 /// Returns a message. The amount is in whole euros, and zero omits it.

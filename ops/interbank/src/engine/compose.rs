@@ -46,7 +46,7 @@ pub(super) fn note_posting(payment: &mut PaymentRecord, posting: PaymentPosting,
                 | PaymentEvent::Retry
                 | PaymentEvent::Assign(_) => "done",
             };
-            let transfer = Uuid::from_u128(payment.id.transfer(posting).get()).to_string();
+            let transfer = Uuid::from_u128(payment.transfer_id(posting).get()).to_string();
             payment.note(format!("{action}: {result}")).transfer = Some(transfer);
             if matches!(posting, PaymentPosting::Collect(_) | PaymentPosting::Assign(_)) {
                 payment.reason = None;

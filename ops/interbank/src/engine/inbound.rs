@@ -34,10 +34,14 @@ fn transaction_prefix(transaction_id: &str) -> Vec<u8> {
     [transaction_id.as_bytes(), b"\0"].concat()
 }
 
+/// Returns a payment's key in [`StoreTable::TransactionIds`].
+pub(super) fn transaction_key(payment: &PaymentRecord) -> Vec<u8> {
+    [&transaction_prefix(&payment.references.transaction_id)[..], &payment.id.bytes()].concat()
+}
+
 /// Returns the write that lets later messages find an incoming payment by its transaction id.
 pub(super) fn index_transaction(payment: &PaymentRecord) -> StoreWrite {
-    let key = [&transaction_prefix(&payment.references.transaction_id)[..], &payment.id.bytes()].concat();
-    StoreTable::TransactionIds.put(&key, Vec::new())
+    StoreTable::TransactionIds.put(&transaction_key(payment), Vec::new())
 }
 
 /// Returns a key that sorts the newest first.

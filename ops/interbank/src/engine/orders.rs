@@ -51,8 +51,7 @@ impl PaymentEngine {
             self.admit(&mut edit).await?;
             self.save(&mut edit).await?;
             // The order is durable, so a timer completes it if the ledger is unavailable now.
-            let _retried = self.run(&mut edit).await;
-            self.require(edit.payment.id)
+            if self.run(&mut edit).await.is_ok() { Ok(edit.payment) } else { self.require(edit.payment.id) }
         })
     }
 

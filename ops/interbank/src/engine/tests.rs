@@ -6,7 +6,8 @@ mod listener;
 use crate::engine::OrderRequest;
 use crate::error::InterbankError;
 use crate::iso::{self, Body, Kind, StatusCode};
-use crate::payment::{PaymentRecord, RecallStatus};
+use crate::machine::PaymentEvent;
+use crate::payment::{PaymentRecord, RecallStatus, now_ms};
 use crate::store::StoreTable;
 use bank::{ANN, CASH, IN_DOUBT, SETTLEMENT, SUSPENSE, SchemeBank, WriteFailure, euros};
 use serde_json::json;
@@ -117,6 +118,71 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
     assert_eq!(bank.incoming("T1", ANN, 500, "gift").await.status(), "credited");
     bank.lose_state().await;
     assert_eq!(reason(&bank.pay("rent", "5.00").await), ("rejected", "AM05"));
+    assert_eq!((bank.balance(ANN), sent(&mut bank, Kind::Transfer)), ((90_500, 0), 1));
+}
+
+/// Applies an event to a payment while one of the bank's accounts is closed, and then opens that account again.
+async fn stall(bank: &mut SchemeBank, id: &str, event: PaymentEvent, (reservation, account): (u64, u128)) {
+    bank.close(reservation, account);
+    let engine = bank.engine().clone();
+    let mut edit = engine.open(engine.lookup(id).unwrap().id).await.unwrap();
+    assert!(engine.apply(&mut edit, event));
+    for _attempt in 0..3 {
+        assert!(engine.commit(&mut edit).await.is_err());
+    }
+    let payment = engine.lookup(id).unwrap();
+    assert_eq!((payment.status(), &engine.status().unwrap()["stalled"]), ("stalled", &json!(1)));
+    assert!(payment.history.last().unwrap().text.ends_with("account_already_closed"), "{payment:?}");
+    bank.reopen(reservation);
+}
+
+#[tokio::test]
+async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_once() {
+    let mut bank = SchemeBank::new("", None).await;
+    bank.pay("rent", "100.00").await;
+    bank.elapse("rent").await;
+    stall(&mut bank, "rent", PaymentEvent::RestoreDue, (10, IN_DOUBT)).await;
+    assert_eq!(bank.payment("rent").await.status(), "in_doubt");
+    stall(&mut bank, "rent", PaymentEvent::Settled, (20, SETTLEMENT)).await;
+    assert_eq!(bank.payment("rent").await.status(), "settled");
+    bank.incoming("T1", 404, 700, "unknown payee").await;
+    stall(&mut bank, "T1", PaymentEvent::Settled, (30, SUSPENSE)).await;
+    assert_eq!(bank.payment("T1").await.status(), "suspense");
+    assert_eq!(bank.engine().status().unwrap()["stalled"], 0);
+
+    // Without the journal, the ids that were posted are found again.
+    bank.lose_state().await;
+    bank.pay("rent", "100.00").await;
+    bank.incoming("T1", 404, 700, "unknown payee").await;
+    assert_eq!(bank.report("rent", None).await.status(), "settled");
+    assert_eq!(bank.report("T1", None).await.status(), "suspense");
+    let balances = [ANN, SETTLEMENT, IN_DOUBT, SUSPENSE].map(|id| bank.balance(id));
+    assert_eq!(balances, [(90_000, 0), (9_300, 0), (0, 0), (700, 0)]);
+}
+
+#[tokio::test]
+async fn retention_deletes_finished_payments_and_keeps_open_ones() {
+    let mut bank = SchemeBank::new("", None).await;
+    bank.pay("finished", "100.00").await;
+    let finished = bank.report("finished", None).await;
+    let finished_message = finished.history.iter().find_map(|line| line.message.clone()).unwrap();
+    let open = bank.incoming("T1", ANN, 500, "gift").await;
+    bank.sent();
+    bank.restart().await;
+    let before = bank.journal();
+    assert!(!before.windows(5).any(|bytes| bytes == b"Weber"), "names are encrypted");
+
+    let after_days = |days: i64| now_ms() + days * 24 * 3_600_000;
+    for (days, is_stored) in [(2, true), (31, true), (33, false)] {
+        bank.engine().expire(30, after_days(days)).unwrap();
+        assert_eq!(bank.engine().lookup("finished").is_ok(), is_stored, "after {days} days");
+        assert_eq!(bank.engine().message(&finished_message).is_ok(), is_stored, "after {days} days");
+    }
+    assert!(!bank.journal().windows(16).any(|bytes| bytes == finished.id.bytes()));
+    bank.restart().await;
+    bank.engine().message(open.history.last().unwrap().message.as_ref().unwrap()).unwrap();
+    assert_eq!(bank.report("T1", None).await.status(), "credited");
+    assert_eq!(bank.pay("finished", "100.00").await.status(), "settled");
     assert_eq!((bank.balance(ANN), sent(&mut bank, Kind::Transfer)), ((90_500, 0), 1));
 }
 

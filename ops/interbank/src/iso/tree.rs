@@ -23,7 +23,6 @@ struct Element {
 }
 
 /// A parsed document, or the part of one that precedes an error.
-#[derive(Default)]
 pub(super) struct Tree {
     buffer: String,
     elements: Vec<Element>,
@@ -37,7 +36,8 @@ fn offset(value: usize) -> u32 {
 impl Tree {
     /// Parses a document. After an error the tree has the elements that were read before it.
     pub(super) fn parse(bytes: &[u8]) -> (Self, Result<(), ReadErrorKind>) {
-        let mut tree = Self::default();
+        // Enough for a single transaction. The reservation of a large input must not grow with its length.
+        let mut tree = Self { buffer: String::with_capacity(2 << 10), elements: Vec::with_capacity(96) };
         let result = tree
             .fill(bytes)
             .map_err(|error| ReadErrorKind::Malformed(format!("{}: {}", error.location, error.message)));

@@ -1,9 +1,13 @@
-//! Screening cases and their maker-checker decisions, in an append-only file with one JSON event a line.
+//! Screening cases and their maker-checker decisions, in an append-only file with one event a line: JSON, encrypted,
+//! in base64.
 //!
 //! An event is durable before it takes effect. A crash can leave an incomplete last line, which is dropped. Any other
 //! unreadable line is an error, because it may hold a decision to block.
 
 use super::{ApiError, Verdict, now, storage_error};
+use crate::cipher::StateCipher;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -11,8 +15,11 @@ use std::fs::File;
 use std::io::Read as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 const REASON_BYTES_MAX: usize = 2_000;
+/// The name under which events are encrypted. No key of the journal begins with a letter.
+const EVENT_NAME: &[u8] = b"screening case";
 
 /// The result of a review.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -91,6 +98,7 @@ impl ScreeningCase {
 pub(super) struct Cases {
     path: PathBuf,
     file: File,
+    cipher: Arc<StateCipher>,
     /// The length of the complete events in the file.
     length: u64,
     by_id: BTreeMap<String, ScreeningCase>,
@@ -98,7 +106,7 @@ pub(super) struct Cases {
 }
 
 impl Cases {
-    pub(super) fn open(path: PathBuf) -> Result<Self, ApiError> {
+    pub(super) fn open(path: PathBuf, cipher: Arc<StateCipher>) -> Result<Self, ApiError> {
         let mut content = Vec::new();
         let mut open = || {
             let mut file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
@@ -107,15 +115,21 @@ impl Cases {
             Ok(file)
         };
         let file = open().map_err(|error: std::io::Error| storage_error(&path, &error))?;
-        let mut cases = Self { path, file, length: 0, by_id: BTreeMap::new(), standing: BTreeMap::new() };
+        let mut cases =
+            Self { path, file, cipher, length: 0, by_id: BTreeMap::new(), standing: BTreeMap::new() };
         for line in content.split_inclusive(|byte| *byte == b'\n').filter(|line| line.ends_with(b"\n")) {
             let corrupt =
                 |error| storage_error(&cases.path, &format!("corrupt at byte {}: {error}", cases.length));
-            let event = serde_json::from_slice(line).map_err(corrupt)?;
+            let event = cases.decode(line).map_err(corrupt)?;
             cases.apply(event);
             cases.length += line.len() as u64;
         }
         Ok(cases)
+    }
+
+    fn decode(&self, line: &[u8]) -> std::io::Result<CaseEvent> {
+        let record = STANDARD.decode(line.trim_ascii_end()).map_err(std::io::Error::other)?;
+        Ok(serde_json::from_slice(&self.cipher.decrypt(EVENT_NAME, record)?)?)
     }
 
     fn apply(&mut self, event: CaseEvent) {
@@ -142,7 +156,9 @@ impl Cases {
     }
 
     fn record(&mut self, event: CaseEvent) -> Result<(), ApiError> {
-        let line = json!(event).to_string() + "\n";
+        let record = serde_json::to_vec(&event).map_err(Into::into);
+        let record = record.and_then(|json| self.cipher.encrypt(EVENT_NAME, &json));
+        let line = STANDARD.encode(record.map_err(|error| storage_error(&self.path, &error))?) + "\n";
         // Truncating first removes what a crash or a failed write left behind.
         (self.file.set_len(self.length))
             .and_then(|()| self.file.write_all_at(line.as_bytes(), self.length))

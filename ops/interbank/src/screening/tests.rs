@@ -1,6 +1,7 @@
 //! Tests of the screening service on an in-memory ledger. All names are fictitious.
 
 use super::{ApiRequest, DAY_SECONDS, PaymentParties, ScreenedBank, Screening, Verdict};
+use crate::cipher::StateCipher;
 use fen_book::{Account, AccountId, Code, LedgerCode, Timestamp};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
 use fen_ledger::Ledger;
@@ -47,7 +48,8 @@ impl Fixture {
             registry: [1, 2].map(AccountId::new),
             account_of: Box::new(|text| text.parse().ok()),
         };
-        Screening::open(&toml::from_str(config).unwrap(), &self.path(""), bank)
+        let cipher = Arc::new(StateCipher::open(self.directory.path(), None, true).unwrap());
+        Screening::open(&toml::from_str(config).unwrap(), &self.path(""), cipher, bank)
     }
 
     fn start(&self, config: &str) -> Screening {
@@ -215,13 +217,13 @@ fn torn_event_is_dropped_and_corrupt_event_is_an_error() {
     let screening = fixture.start_with_list("");
     let case = case_of(&screening, &payment);
     decide(&screening, &case, "clear");
-    let events = std::fs::read_to_string(fixture.path("cases.jsonl")).unwrap();
-    std::fs::write(fixture.path("cases.jsonl"), &events[..events.len() - 5]).unwrap();
+    let events = std::fs::read_to_string(fixture.path("cases")).unwrap();
+    std::fs::write(fixture.path("cases"), &events[..events.len() - 5]).unwrap();
     let screening = fixture.start("");
     assert_eq!(outcome(&screening, &payment), "review");
     decide(&screening, &case, "block");
     assert_eq!(outcome(&fixture.start(""), &payment), "block");
-    std::fs::write(fixture.path("cases.jsonl"), events.replacen('{', "[", 1)).unwrap();
+    std::fs::write(fixture.path("cases"), format!("AAAA{}", &events[4..])).unwrap();
     assert!(fixture.try_start("").is_err());
 }
 

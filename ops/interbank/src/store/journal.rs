@@ -1,4 +1,4 @@
-//! The append-only file that holds every message and every version of every payment.
+//! The format of the append-only log that holds every message and every version of every payment.
 //!
 //! ```text
 //! frame   "FENJ"  position u64  length u32  crc32c of the entries u32  entries
@@ -8,7 +8,7 @@
 //! One frame is one flush, so a crash can tear only the last frame, which has had no effect yet. An invalid frame
 //! that is followed by a valid one is corruption, and the journal does not open.
 
-use std::fs::File;
+use super::segments::{FrameVisitor, JournalSegment};
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
@@ -21,7 +21,7 @@ const SCAN_BYTES: usize = 1 << 20;
 /// The place of a value in the journal.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ValueLocation {
-    position: u64,
+    pub(super) position: u64,
     length: u32,
     crc: u32,
 }
@@ -38,9 +38,9 @@ impl ValueLocation {
     }
 
     /// Reads the value and verifies its checksum.
-    pub(super) fn read(self, file: &File) -> io::Result<Vec<u8>> {
+    pub(super) fn read(self, segment: &JournalSegment) -> io::Result<Vec<u8>> {
         let mut value = vec![0; self.length as usize];
-        file.read_exact_at(&mut value, self.position)?;
+        segment.file.read_exact_at(&mut value, self.position - segment.start)?;
         if crc32c::crc32c(&value) == self.crc { Ok(value) } else { Err(corrupt(self.position)) }
     }
 }
@@ -89,24 +89,24 @@ fn decode(entries: &[u8], position: u64) -> Option<Vec<KeyChange>> {
 }
 
 /// Writes and flushes a frame at `end`, advances `end`, and returns the frame's changes.
-pub(super) fn append(file: &File, end: &mut u64, entries: &[u8]) -> io::Result<Vec<KeyChange>> {
+pub(super) fn append(segment: &JournalSegment, end: &mut u64, entries: &[u8]) -> io::Result<Vec<KeyChange>> {
     let length = u32::try_from(entries.len()).map_err(io::Error::other)?;
     let crc = crc32c::crc32c(entries);
     let frame = [&MAGIC[..], &end.to_le_bytes(), &length.to_le_bytes(), &crc.to_le_bytes(), entries].concat();
-    file.write_all_at(&frame, *end)?;
-    file.sync_data()?;
+    segment.file.write_all_at(&frame, *end - segment.start)?;
+    segment.file.sync_data()?;
     let changes = decode(entries, *end).ok_or_else(|| corrupt(*end))?;
     *end += frame.len() as u64;
     Ok(changes)
 }
 
 /// Returns the entries of the frame at `position`, or `None` if there is no valid frame.
-fn read_frame(file: &File, position: u64, size: u64) -> io::Result<Option<Vec<u8>>> {
+fn read_frame(segment: &JournalSegment, position: u64, size: u64) -> io::Result<Option<Vec<u8>>> {
     let (mut header, start) = ([0; HEADER_BYTES], position + HEADER_BYTES as u64);
     if start > size {
         return Ok(None);
     }
-    file.read_exact_at(&mut header, position)?;
+    segment.file.read_exact_at(&mut header, position - segment.start)?;
     let mut rest = &header[..];
     if take(&mut rest) != Some(*MAGIC) || take(&mut rest) != Some(position.to_le_bytes()) {
         return Ok(None);
@@ -117,17 +117,17 @@ fn read_frame(file: &File, position: u64, size: u64) -> io::Result<Option<Vec<u8
         return Ok(None);
     }
     let mut entries = vec![0; length as usize];
-    file.read_exact_at(&mut entries, start)?;
+    segment.file.read_exact_at(&mut entries, start - segment.start)?;
     Ok(Some(entries).filter(|entries| crc32c::crc32c(entries) == crc))
 }
 
-fn has_frame_after(file: &File, position: u64, size: u64) -> io::Result<bool> {
+fn has_frame_after(segment: &JournalSegment, position: u64, size: u64) -> io::Result<bool> {
     let mut chunk = vec![0; SCAN_BYTES];
     for start in (position + 1..size).step_by(SCAN_BYTES) {
         let length = usize::try_from(size - start).unwrap_or(SCAN_BYTES).min(SCAN_BYTES);
-        file.read_exact_at(&mut chunk[..length], start)?;
+        segment.file.read_exact_at(&mut chunk[..length], start - segment.start)?;
         for (offset, byte) in chunk[..length].iter().enumerate() {
-            if *byte == MAGIC[0] && read_frame(file, start + offset as u64, size)?.is_some() {
+            if *byte == MAGIC[0] && read_frame(segment, start + offset as u64, size)?.is_some() {
                 return Ok(true);
             }
         }
@@ -135,22 +135,23 @@ fn has_frame_after(file: &File, position: u64, size: u64) -> io::Result<bool> {
     Ok(false)
 }
 
-/// Passes on the changes of all frames from `position`, cuts off a torn last frame, and returns the end.
-pub(super) fn replay(
-    file: &File,
-    mut position: u64,
-    apply: &mut dyn FnMut(Vec<KeyChange>) -> io::Result<()>,
-) -> io::Result<u64> {
-    let size = file.metadata()?.len();
-    while let Some(entries) = read_frame(file, position, size)? {
-        apply(decode(&entries, position).ok_or_else(|| corrupt(position))?)?;
+/// Visits a segment's valid frames from `position`, and returns the position after them.
+pub(super) fn scan(segment: &JournalSegment, mut position: u64, visit: FrameVisitor<'_>) -> io::Result<u64> {
+    let size = segment.start + segment.file.metadata()?.len();
+    while let Some(entries) = read_frame(segment, position, size)? {
+        visit(decode(&entries, position).ok_or_else(|| corrupt(position))?)?;
         position += (HEADER_BYTES + entries.len()) as u64;
     }
-    if position > size || has_frame_after(file, position, size)? {
-        return Err(corrupt(position.min(size)));
-    }
-    file.set_len(position)?;
-    // The last frame may have been written but not flushed before a kill.
-    file.sync_all()?;
     Ok(position)
+}
+
+/// Removes what follows the last valid frame, which ends at `end`.
+pub(super) fn cut_torn_frame(segment: &JournalSegment, end: u64) -> io::Result<()> {
+    let size = segment.start + segment.file.metadata()?.len();
+    if end > size || has_frame_after(segment, end, size)? {
+        return Err(corrupt(end.min(size)));
+    }
+    segment.file.set_len(end - segment.start)?;
+    // The last frame may have been written but not flushed before a kill.
+    segment.file.sync_all()
 }

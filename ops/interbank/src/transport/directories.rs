@@ -18,6 +18,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(4);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The number of files that are read before their commits are awaited.
 const BATCH_FILES_MAX: usize = 256;
+/// The size up to which a file takes a single read.
+const MESSAGE_BYTES_TYPICAL: usize = 4 << 10;
 /// The number of files of one listing. They are processed oldest first.
 const LISTED_FILES_MAX: usize = 65_536;
 
@@ -87,11 +89,13 @@ async fn read_inbox(inbox: &Path, engine: &Arc<PaymentEngine>) -> io::Result<usi
     });
     let mut files: Vec<_> = messages.take(LISTED_FILES_MAX).collect();
     files.sort_unstable();
+    // A listing can repeat a name while files are renamed.
+    files.dedup();
     let bytes_max = engine.rules.profile.limits.message_bytes_max as u64;
     for batch in files.chunks(BATCH_FILES_MAX) {
         let mut commits = Vec::with_capacity(batch.len());
         for (_, path) in batch {
-            let mut bytes = Vec::new();
+            let mut bytes = Vec::with_capacity(MESSAGE_BYTES_TYPICAL);
             match File::open(path)
                 .and_then(|file| file.take(bytes_max.saturating_add(1)).read_to_end(&mut bytes))
             {

@@ -144,6 +144,26 @@ impl SchemeBank {
         }]}));
     }
 
+    /// Closes one of the bank's accounts with a reservation of zero.
+    pub(super) fn close(&self, reservation: u64, account: u128) {
+        self.exec(&json!({"op": "create_transfers", "events": [{
+            "id": reservation, "debit_account_id": account.to_string(), "credit_account_id": CASH.to_string(),
+            "amount": 0, "ledger": 978, "code": 1, "flags": ["pending", "closing_debit"],
+        }]}));
+    }
+
+    pub(super) fn reopen(&self, reservation: u64) {
+        self.exec(&json!({"op": "create_transfers", "events": [{
+            "id": reservation + 1, "pending_id": reservation, "flags": ["void_pending_transfer"],
+        }]}));
+    }
+
+    /// Returns the contents of all journal segments.
+    pub(super) fn journal(&self) -> Vec<u8> {
+        let segments = std::fs::read_dir(self.config.state.join("journal")).unwrap();
+        segments.flat_map(|entry| std::fs::read(entry.unwrap().path()).unwrap()).collect()
+    }
+
     /// Returns an account's credit balance, and the sum of its reservations.
     pub(super) fn balance(&self, id: u128) -> (i128, u128) {
         let account = self.ledger.ledger.account(AccountId::new(id)).unwrap().unwrap();
@@ -168,7 +188,7 @@ impl SchemeBank {
         self.starts += 1;
         self.running = None;
         let (rules, store) =
-            (self.config.rules().unwrap(), PaymentStore::open(&self.config.state).unwrap().unwrap());
+            (self.config.rules().unwrap(), PaymentStore::open(&self.config.state, None).unwrap().unwrap());
         let client = Box::new(self.ledger.clone());
         let ledger = SchemeLedger { client, currency: LedgerCode::new(978), accounts: rules.accounts };
         ledger.prepare().await.unwrap();

@@ -1,0 +1,54 @@
+//! Deletes messages and payments when their retention period ends.
+//!
+//! **Invariants.** A payment that is on a work list stays, with its messages, and so does a message that is not
+//! processed or delivered. A payment's record outlasts the index entries that refer to it.
+
+use super::PaymentEngine;
+use super::inbound::transaction_key;
+use crate::error::InterbankError;
+use crate::ids::PaymentId;
+use crate::payment::now_ms;
+use crate::store::{SCHEME_SETTINGS_KEY, StoreTable};
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+const EXPIRY_INTERVAL: Duration = Duration::from_hours(1);
+const DAY_MS: i64 = 24 * 3_600_000;
+
+impl PaymentEngine {
+    /// Applies the retention period until the future is dropped.
+    pub(crate) async fn run_retention(self: Arc<Self>, days: u16) -> Infallible {
+        loop {
+            let engine = self.clone();
+            let result = tokio::task::spawn_blocking(move || engine.expire(days, now_ms())).await;
+            if let Ok(Err(error)) = result {
+                tracing::warn!(%error, "cannot delete expired payments; retrying in an hour");
+            }
+            tokio::time::sleep(EXPIRY_INTERVAL).await;
+        }
+    }
+
+    /// Deletes what has not changed for `days` and is no longer needed. It blocks.
+    pub(super) fn expire(&self, days: u16, now_ms: i64) -> Result<(), InterbankError> {
+        let Some(end) = self.store.expired_end(now_ms - i64::from(days) * DAY_MS, now_ms)? else {
+            return Ok(());
+        };
+        let mut needed = vec![(StoreTable::Settings, SCHEME_SETTINGS_KEY.to_vec())];
+        for queue in [StoreTable::Inbox, StoreTable::Outbox] {
+            for hash in self.store.all_keys(queue)? {
+                needed.extend([(queue, hash.clone()), (StoreTable::Messages, hash)]);
+            }
+        }
+        for key in self.store.all_keys(StoreTable::Watched)? {
+            let Some(id) = PaymentId::from_key(&key) else { continue };
+            let payment = self.require(id)?;
+            let hashes = payment.history.iter().filter_map(|line| line.message.clone());
+            needed.extend(hashes.map(|hash| (StoreTable::Messages, hash.into_bytes())));
+            needed.push((StoreTable::TransactionIds, transaction_key(&payment)));
+            let tables = [StoreTable::Watched, StoreTable::Unreconciled, StoreTable::Payments];
+            needed.extend(tables.map(|table| (table, key.clone())));
+        }
+        Ok(self.store.delete_before(end, &needed)?)
+    }
+}
