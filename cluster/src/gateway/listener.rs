@@ -5,10 +5,12 @@
 
 mod backlog_gate;
 mod client_limits;
+mod client_runtime;
 mod connections;
 mod cross_site;
 mod grpc_health;
 mod load_shedding;
+mod overload;
 
 use super::outcome::{UNKNOWN, outcome};
 use crate::config::{ClientLimits, Config};
@@ -23,8 +25,8 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::get;
-use backlog_gate::BacklogGate;
 use client_limits::ClientLimiter;
+use client_runtime::ClientRuntime;
 use connections::{ClientListener, ClientTimeouts};
 use cross_site::HostNames;
 use fen_api::MESSAGE_BYTES_MAX;
@@ -34,6 +36,7 @@ use fen_api::wire::history_server::HistoryServer;
 use fen_api::wire::ledger_server::LedgerServer;
 use fen_net::{ClientAcceptor, Credentials};
 use grpc_health::HealthService;
+use overload::OverloadControl;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,6 +56,7 @@ pub(crate) struct GatewayListener {
     shutdown_sender: watch::Sender<()>,
     tasks: Vec<JoinHandle<()>>,
     limiter: ClientLimiter,
+    runtime: ClientRuntime,
 }
 
 impl GatewayListener {
@@ -94,9 +98,6 @@ impl GatewayListener {
             grpc.into_axum_router().merge(rest::routes(gateway.clone())).merge(monitoring.clone().routes());
         let services = services.fallback(rest::not_found);
         let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admission::admit));
-        let shedder = Arc::new(load_shedding::LoadShedder::new());
-        let gate = Some(Arc::new(BacklogGate::new(gateway.context(), shedder.clone())));
-        let services = services.layer(middleware::from_fn_with_state(shedder, load_shedding::shed));
         let services = services.layer(middleware::map_response(add_default_code));
         let console_routes =
             ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
@@ -112,12 +113,13 @@ impl GatewayListener {
             listener,
             acceptor: tls_acceptor,
             router,
-            gate,
+            overload: Some(Arc::new(OverloadControl::new(gateway.context()))),
             timeouts,
             limits: limiter.clone(),
         };
         let retained_limiter = limiter.clone();
-        let mut tasks = vec![tokio::spawn(acceptor.serve(shutdown.clone()))];
+        let runtime = ClientRuntime::start()?;
+        let mut tasks = vec![runtime.spawn(acceptor.serve(shutdown.clone()))];
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
         if let Some(address) = config.clients.console_address {
@@ -127,11 +129,11 @@ impl GatewayListener {
                 listener,
                 acceptor: None,
                 router: console_routes.for_browsers(),
-                gate: None,
+                overload: None,
                 timeouts,
                 limits: limiter,
             };
-            tasks.push(tokio::spawn(acceptor.serve(shutdown.clone())));
+            tasks.push(runtime.spawn(acceptor.serve(shutdown.clone())));
         }
         // A node opens its listeners only once.
         let _first = console_routes.context.console.set(console);
@@ -146,7 +148,7 @@ impl GatewayListener {
                 }
             }));
         }
-        Ok(Self { address, shutdown_sender, tasks, limiter: retained_limiter })
+        Ok(Self { address, shutdown_sender, tasks, limiter: retained_limiter, runtime })
     }
 
     /// Shuts down gracefully: new calls are not accepted, and in-flight calls are completed.
@@ -159,6 +161,7 @@ impl GatewayListener {
                 abort.abort();
             }
         }
+        self.runtime.shut_down().await;
     }
 }
 

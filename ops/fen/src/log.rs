@@ -8,7 +8,7 @@ use crate::exit::Failure;
 use clap::ValueEnum;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tracing_subscriber::filter::{FilterExt as _, LevelFilter, Targets, dynamic_filter_fn};
-use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::layer::{Identity, SubscriberExt as _};
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{Layer, Registry};
 
@@ -76,6 +76,8 @@ pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) ->
     let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
     let fmt_layer = if json { fmt_layer.json().flatten_event(true).boxed() } else { fmt_layer.boxed() };
     let (layer, sender) = sent::layer_for(traces, node)?;
+    // `None` would act as a layer without a filter, so every span would be created and then ignored.
+    let layer = layer.unwrap_or_else(|| Identity::new().with_filter(LevelFilter::OFF).boxed());
     tracing_subscriber::registry().with(layer).with(fmt_layer.and_then(RecentLog).with_filter(filter)).init();
     Ok(sender)
 }

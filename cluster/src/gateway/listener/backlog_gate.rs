@@ -1,15 +1,10 @@
-//! Rejects payments on arrival while every shard that the node leads has a long queue.
+//! Detects that every shard that the node leads has a long queue, so that payments can be rejected on arrival.
 //!
-//! A shard rejects a command when its queue is full, but by then the call has been routed, authenticated and decoded,
-//! which costs nearly as much as executing it. At three times its capacity, a node would spend its CPU on rejections.
+//! A shard rejects a command when its queue is full, but by then the call has been routed, authenticated and decoded.
 //! This gate runs before the router, so it cannot know a call's shard. It therefore closes only if the node has no shard
 //! with spare capacity, and ignores a shard that is stalled: calls for the other shards must still get through.
 
-use super::load_shedding::{self, LoadShedder};
 use crate::node::NodeContext;
-use axum::extract::Request;
-use axum::http::Method;
-use axum::response::Response;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -23,19 +18,6 @@ const LONG_QUEUE_COMMANDS: u64 = 896;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(5);
 /// A shard that has applied nothing for this long is stalled.
 const STALL_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Returns the name of a payment call in the metrics, or `None` for any other call.
-fn payment_call(method: &Method, path: &str) -> Option<&'static str> {
-    let call = match path {
-        "/fen.v1.Ledger/Submit" => "Submit",
-        "/fen.v1.Ledger/CreateTransfers" => "CreateTransfers",
-        "/fen.v1.Ledger/CreateTransfersWithBalances" => "CreateTransfersWithBalances",
-        "/v1/transfers" => "/v1/transfers",
-        "/v1/records/transfers" => "/v1/records/transfers",
-        _other => return None,
-    };
-    (*method == Method::POST).then_some(call)
-}
 
 /// The state of a shard that this node leads.
 #[derive(Clone, Copy)]
@@ -71,21 +53,16 @@ impl BacklogSample {
 /// See the module documentation.
 pub(super) struct BacklogGate {
     context: Arc<NodeContext>,
-    shedder: Arc<LoadShedder>,
     sample: Mutex<BacklogSample>,
 }
 
 impl BacklogGate {
-    pub(super) fn new(context: Arc<NodeContext>, shedder: Arc<LoadShedder>) -> Self {
-        Self { context, shedder, sample: Mutex::default() }
+    pub(super) fn new(context: Arc<NodeContext>) -> Self {
+        Self { context, sample: Mutex::default() }
     }
 
-    /// Returns the call's name if it must be rejected.
-    pub(super) fn blocked_call(&self, method: &Method, path: &str) -> Option<&'static str> {
-        payment_call(method, path).filter(|_| self.shedder.is_crowded() && self.is_backlogged())
-    }
-
-    fn is_backlogged(&self) -> bool {
+    /// Returns whether payments should be rejected.
+    pub(super) fn is_backlogged(&self) -> bool {
         let (mut sample, now) = (self.sample.lock().unwrap_or_else(PoisonError::into_inner), Instant::now());
         if sample.taken_at.is_none_or(|at| now.duration_since(at) >= SAMPLE_INTERVAL) {
             sample.update(&self.led_shards(), now);
@@ -110,12 +87,6 @@ impl BacklogGate {
     }
 }
 
-/// Rejects a call that the gate has blocked.
-pub(super) async fn reject(call: &'static str, request: Request) -> Response {
-    metrics::counter!("fen_calls_total", "call" => call, "outcome" => "busy").increment(1);
-    load_shedding::reject(request).await
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -136,12 +107,5 @@ mod tests {
         assert!(is_closed(2, &[(1, 11, true), (2, 10, true)]));
         assert!(!is_closed(3, &[(1, 11, true), (2, 10, true)]), "both shards are stalled");
         assert!(is_closed(4, &[(1, 12, true)]));
-    }
-
-    #[test]
-    fn only_payments_are_blocked() {
-        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/Submit"), Some("Submit"));
-        assert_eq!(payment_call(&Method::GET, "/v1/transfers"), None);
-        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/LookupAccounts"), None);
     }
 }

@@ -5,8 +5,8 @@
 //! stall during a call is detected by pings or by the call's deadline. Connections that end abnormally are
 //! counted by reason. Per-address limits are in `client_limits.rs`.
 
-use super::backlog_gate::{self, BacklogGate};
 use super::client_limits::{ClientLimiter, ConnectionPermit, LimitedBody};
+use super::overload::OverloadControl;
 use crate::gateway::admission::{Peer, PresentedCredential};
 use crate::gateway::metrics_page;
 use axum::Router;
@@ -63,7 +63,7 @@ pub(super) struct ClientListener {
     pub(super) listener: TcpListener,
     pub(super) acceptor: Option<ClientAcceptor>,
     pub(super) router: Router,
-    pub(super) gate: Option<Arc<BacklogGate>>,
+    pub(super) overload: Option<Arc<OverloadControl>>,
     pub(super) timeouts: ClientTimeouts,
     pub(super) limits: ClientLimiter,
 }
@@ -74,7 +74,7 @@ struct ConnectionHandler {
     protocols: Arc<auto::Builder<TokioExecutor>>,
     acceptor: Option<ClientAcceptor>,
     router: Router,
-    gate: Option<Arc<BacklogGate>>,
+    overload: Option<Arc<OverloadControl>>,
     timeouts: ClientTimeouts,
     shutdown: watch::Receiver<()>,
 }
@@ -82,10 +82,10 @@ struct ConnectionHandler {
 impl ClientListener {
     /// Serves until shutdown is signalled, then lets in-flight calls complete.
     pub(super) async fn serve(self, mut shutdown: watch::Receiver<()>) {
-        let Self { listener, acceptor, router, gate, timeouts, limits } = self;
+        let Self { listener, acceptor, router, overload, timeouts, limits } = self;
         let protocols = Arc::new(protocols(timeouts));
         let handler =
-            ConnectionHandler { protocols, acceptor, router, gate, timeouts, shutdown: shutdown.clone() };
+            ConnectionHandler { protocols, acceptor, router, overload, timeouts, shutdown: shutdown.clone() };
         let (mut connections, log_limiter) = (JoinSet::new(), Arc::new(LogRateLimiter::default()));
         loop {
             let accepted = tokio::select! {
@@ -163,18 +163,17 @@ impl ConnectionHandler {
         let peer = Peer { from, credential };
         let bytes_read = Arc::new(AtomicUsize::new(0));
         let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
-        let (router, gate) = (self.router, self.gate);
+        let (router, overload) = (self.router, self.overload);
         // Attach the peer's identity to every request.
         let service = service_fn(move |mut request: hyper::Request<Incoming>| {
-            let (mut router, permit) = (router.clone(), permit.clone());
-            let blocked =
-                gate.as_ref().and_then(|gate| gate.blocked_call(request.method(), request.uri().path()));
+            let (mut router, permit, overload) = (router.clone(), permit.clone(), overload.clone());
             request.extensions_mut().insert(peer.clone());
             async move {
                 let request = request.map(|body| axum::body::Body::new(LimitedBody::new(body, permit)));
-                match blocked {
-                    Some(call) => Ok(backlog_gate::reject(call, request).await),
-                    None => router.call(request).await,
+                let Some(overload) = overload else { return router.call(request).await };
+                match overload.admit(request).await {
+                    Ok((request, _in_flight)) => router.call(request).await,
+                    Err(rejection) => Ok(rejection),
                 }
             }
         });
@@ -295,8 +294,8 @@ mod tests {
         let router = Router::new().route("/well", get(|| async { "well" })).route("/take", post(read_body));
         let limits = ClientLimiter::new(&ClientLimits { request_seconds: 1, ..ClientLimits::default() });
         let (_shutdown_tx, shutdown) = watch::channel(());
-        let serving =
-            ClientListener { listener, acceptor: None, router, gate: None, timeouts, limits }.serve(shutdown);
+        let serving = ClientListener { listener, acceptor: None, router, overload: None, timeouts, limits }
+            .serve(shutdown);
         let mut client = TcpStream::connect(address).await.unwrap();
         // Sent before the server starts its timeouts.
         client.write_all(request).await.unwrap();

@@ -1,26 +1,13 @@
-//! Admission control: keeps a saturated node responsive by limiting how fast client calls start.
+//! Keeps a node that is short of CPU time responsive by limiting how fast client calls start.
 //!
-//! Client calls and Raft share the runtime's threads. If every arriving call started at once, heartbeats would
-//! wait behind thousands of them, and followers would hold an election. So a call takes one of a few permits
-//! and holds it for one pass through the run queue. An idle node makes that pass in microseconds. A saturated
-//! one takes longer, calls wait for a permit, and those that wait too long are rejected unexecuted.
+//! If every arriving call started at once, the node would fall behind in reading its connections, and every call would
+//! be late. So a call takes one of a few permits and holds it for one pass through the run queue. An idle node makes
+//! that pass in microseconds. A saturated one takes longer, calls wait for a permit, and those that wait too long are
+//! rejected unexecuted.
 //!
 //! A permit is not held while a call waits for its shard, so an unavailable shard does not delay the others.
-//! A shard that is slower than its clients rejects commands itself, when its queue is full. `backlog_gate.rs` rejects
-//! most of those earlier.
-//!
-//! Status, health, metrics and operator calls are never shed.
 
-use crate::error::ServeError;
-use crate::gateway::{rest, status};
-use axum::extract::{Request, State};
-use axum::http::header;
-use axum::middleware::Next;
-use axum::response::Response;
-use hyper::body::Body as _;
 use std::future::poll_fn;
-use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
 use std::time::Duration;
@@ -35,17 +22,14 @@ const PERMITS: usize = 64;
 /// The maximum time that a call waits for a permit.
 const WAIT_MAX: Duration = Duration::from_millis(100);
 
-/// The path prefixes of the calls that can be shed.
-const CLIENT_PATHS: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
-
-/// A node's admission state. See the module documentation.
+/// Counts the calls in flight and hands out the permits. See the module documentation.
 pub(super) struct LoadShedder {
     in_flight: AtomicUsize,
     permits: Semaphore,
 }
 
 /// An admitted call. Dropping it ends the call.
-struct InFlight<'a>(&'a AtomicUsize);
+pub(super) struct InFlight<'a>(&'a AtomicUsize);
 
 impl Drop for InFlight<'_> {
     fn drop(&mut self) {
@@ -64,7 +48,7 @@ impl LoadShedder {
     }
 
     /// Waits until a call may start. Returns `None` if it must be rejected.
-    async fn admit(&self) -> Option<InFlight<'_>> {
+    pub(super) async fn admit(&self) -> Option<InFlight<'_>> {
         let earlier_calls = self.in_flight.fetch_add(1, Ordering::Relaxed);
         let call = InFlight(&self.in_flight);
         if earlier_calls >= CALLS_MAX {
@@ -92,31 +76,9 @@ async fn requeue() {
     .await;
 }
 
-/// Forwards a call, or rejects it with the code `overloaded`.
-pub(super) async fn shed(State(shedder): State<Arc<LoadShedder>>, request: Request, next: Next) -> Response {
-    if !CLIENT_PATHS.iter().any(|prefix| request.uri().path().starts_with(prefix)) {
-        return next.run(request).await;
-    }
-    let Some(_call) = shedder.admit().await else { return reject(request).await };
-    next.run(request).await
-}
-
-/// Rejects a call with the code `overloaded`.
-pub(super) async fn reject(request: Request) -> Response {
-    metrics::counter!("fen_calls_shed_total").increment(1);
-    let content_type = request.headers().get(header::CONTENT_TYPE);
-    let is_grpc = content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"));
-    // An unread body would reset the stream, or with HTTP/1.1 the connection, and the client could miss the
-    // retry delay.
-    let mut body = request.into_body();
-    while let Some(Ok(_frame)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {}
-    if is_grpc { status(ServeError::Busy).into_http() } else { rest::overloaded() }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use axum::body::Body;
 
     #[tokio::test]
     async fn calls_are_shed_only_while_none_can_start() {
@@ -135,16 +97,5 @@ mod tests {
         assert_eq!(calls.len(), CALLS_MAX);
         drop(calls);
         assert_eq!(shedder.in_flight.load(Ordering::Relaxed), 0);
-    }
-
-    #[tokio::test]
-    async fn rejection_is_retryable_in_both_protocols() {
-        for (content_type, http_status) in [("application/grpc", 200), ("application/json", 503)] {
-            let request = Request::builder().header(header::CONTENT_TYPE, content_type);
-            let response = reject(request.body(Body::from("unread")).unwrap()).await;
-            assert_eq!(response.status().as_u16(), http_status);
-            assert_eq!(response.headers()[fen_api::ERROR_CODE_KEY], "overloaded");
-            assert_eq!(response.headers()[fen_api::RETRY_KEY], "20");
-        }
     }
 }

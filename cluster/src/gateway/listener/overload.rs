@@ -1,0 +1,102 @@
+//! Decides whether a client call is served or rejected as `overloaded`.
+//!
+//! This is the first step of every call, before routing, authentication and decoding, because those cost nearly as much
+//! as executing a small command. A call is rejected if the shards have too much queued work (`backlog_gate.rs`) or the
+//! node has too little CPU time (`load_shedding.rs`). Status, health, metrics and operator calls are never rejected.
+
+use super::backlog_gate::BacklogGate;
+use super::load_shedding::{InFlight, LoadShedder};
+use crate::error::ServeError;
+use crate::gateway::{rest, status};
+use crate::node::NodeContext;
+use axum::extract::Request;
+use axum::http::{Method, header};
+use axum::response::Response;
+use hyper::body::Body as _;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::sync::Arc;
+
+/// The path prefixes of the calls that can be rejected.
+const CLIENT_PATHS: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
+
+/// Returns the name of a payment call in the metrics, or `None` for any other call.
+fn payment_call(method: &Method, path: &str) -> Option<&'static str> {
+    let call = match path {
+        "/fen.v1.Ledger/Submit" => "Submit",
+        "/fen.v1.Ledger/CreateTransfers" => "CreateTransfers",
+        "/fen.v1.Ledger/CreateTransfersWithBalances" => "CreateTransfersWithBalances",
+        "/v1/transfers" => "/v1/transfers",
+        "/v1/records/transfers" => "/v1/records/transfers",
+        _other => return None,
+    };
+    (*method == Method::POST).then_some(call)
+}
+
+/// A node's admission state. See the module documentation.
+pub(super) struct OverloadControl {
+    shedder: LoadShedder,
+    gate: BacklogGate,
+}
+
+impl OverloadControl {
+    pub(super) fn new(context: Arc<NodeContext>) -> Self {
+        Self { shedder: LoadShedder::new(), gate: BacklogGate::new(context) }
+    }
+
+    /// Waits until a call may start, and returns it with a guard to hold while it runs.
+    ///
+    /// # Errors
+    /// Returns the response that rejects the call.
+    pub(super) async fn admit(&self, request: Request) -> Result<(Request, Option<InFlight<'_>>), Response> {
+        let path = request.uri().path();
+        if !CLIENT_PATHS.iter().any(|prefix| path.starts_with(prefix)) {
+            return Ok((request, None));
+        }
+        let payment = payment_call(request.method(), path);
+        let is_backlogged = payment.is_some() && self.shedder.is_crowded() && self.gate.is_backlogged();
+        if !is_backlogged && let Some(call) = self.shedder.admit().await {
+            return Ok((request, Some(call)));
+        }
+        // The call has not been routed, so only the names above are known to be valid.
+        let call = payment.unwrap_or("other");
+        metrics::counter!("fen_calls_total", "call" => call, "outcome" => "busy").increment(1);
+        metrics::counter!("fen_calls_shed_total").increment(1);
+        Err(reject(request).await)
+    }
+}
+
+/// Rejects a call with the code `overloaded`.
+async fn reject(request: Request) -> Response {
+    let content_type = request.headers().get(header::CONTENT_TYPE);
+    let is_grpc = content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"));
+    // An unread body would reset the stream, or with HTTP/1.1 the connection, and the client could miss the
+    // retry delay.
+    let mut body = request.into_body();
+    while let Some(Ok(_frame)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {}
+    if is_grpc { status(ServeError::Busy).into_http() } else { rest::overloaded() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::body::Body;
+
+    #[tokio::test]
+    async fn rejection_is_retryable_in_both_protocols() {
+        for (content_type, http_status) in [("application/grpc", 200), ("application/json", 503)] {
+            let request = Request::builder().header(header::CONTENT_TYPE, content_type);
+            let response = reject(request.body(Body::from("unread")).unwrap()).await;
+            assert_eq!(response.status().as_u16(), http_status);
+            assert_eq!(response.headers()[fen_api::ERROR_CODE_KEY], "overloaded");
+            assert_eq!(response.headers()[fen_api::RETRY_KEY], "20");
+        }
+    }
+
+    #[test]
+    fn only_payments_are_subject_to_the_shards_backlog() {
+        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/Submit"), Some("Submit"));
+        assert_eq!(payment_call(&Method::GET, "/v1/transfers"), None);
+        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/LookupAccounts"), None);
+    }
+}
