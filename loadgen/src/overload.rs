@@ -2,11 +2,12 @@
 //!
 //! Three node processes run one shard with the default Raft timing. A closed loop finds the leader's capacity.
 //! An open loop then sends at three times that rate, whatever the responses, and retries nothing. Goodput
-//! counts the transfers that are acknowledged within two seconds of their scheduled time.
+//! counts the transfers that are acknowledged within two seconds of their scheduled time. The two loops alternate,
+//! because both the size of the ledger and the speed of a shared machine change during a run.
 //!
 //! **Invariant.** The ledger must hold every acknowledged transfer and no rejected one, and pass the audit.
-//!
-//! The generator shares the machine with the nodes, so on a small machine its own load lowers the goodput.
+
+mod affinity;
 
 use crate::ProgressWatch;
 use crate::error::{LoadError, LoadResult};
@@ -14,6 +15,7 @@ use crate::measure::{Usage, to_f64};
 use crate::run_dir::RunDir;
 use crate::target::{Cluster, Target as _};
 use crate::workload::{YUAN, account_id, uuid_v7};
+use affinity::SeparateCpus;
 use fen_api::error::default_code;
 use fen_api::wire::ledger_client::LedgerClient;
 use fen_api::{ErrorCode, records, wire};
@@ -35,6 +37,8 @@ const GOODPUT_SHARE_MIN: f64 = 0.8;
 const DEADLINE: Duration = Duration::from_secs(2);
 /// A command without a response after this long is abandoned.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The number of times that each loop runs.
+const ROUNDS: u32 = 3;
 const ACCOUNTS: u64 = 1_000;
 const CONNECTIONS: usize = 8;
 /// The number of transfers that the closed loop keeps in flight, and the most commands that it uses for them.
@@ -49,7 +53,7 @@ const BACKLOG_COMMANDS_MAX: u32 = 65_536;
 pub struct OverloadPlan<'a> {
     /// Transfers per command.
     pub batch: u32,
-    /// The length of each of the two measurements.
+    /// The length of each loop in each round.
     pub duration: Duration,
     /// The data directory, or `None` for a temporary one.
     pub data: Option<&'a Path>,
@@ -62,6 +66,8 @@ pub struct OverloadReport {
     pub verified: bool,
     /// The differences found.
     pub faults: Vec<String>,
+    /// Whether the generator had its own CPUs. If not, its load lowers the goodput.
+    pub has_separate_cpus: bool,
     /// The throughput of the closed loop.
     pub capacity_per_second: f64,
     /// The rate that the open loop sent.
@@ -70,11 +76,11 @@ pub struct OverloadReport {
     pub goodput_per_second: f64,
     /// The rate that the node rejected as overloaded.
     pub shed_per_second: f64,
-    /// The leader's peak resident memory after the closed loop.
+    /// The leader's peak resident memory after the first closed loop.
     pub resident_peak_bytes_at_capacity: u64,
-    /// The leader's peak resident memory after the open loop.
+    /// The leader's peak resident memory after the last open loop.
     pub resident_peak_bytes: u64,
-    /// The increase of the groups' Raft terms during the open loop.
+    /// The increase of the groups' Raft terms since the first closed loop.
     pub elections: u64,
     /// Whether the full load was offered, goodput exceeded 80 % of the capacity, and no election was held.
     pub goal_met: bool,
@@ -97,6 +103,9 @@ impl fmt::Display for OverloadReport {
         let (before, after) = (self.resident_peak_bytes_at_capacity >> 20, self.resident_peak_bytes >> 20);
         writeln!(f, "leader's peak memory: {before} MiB at capacity, {after} MiB under overload")?;
         writeln!(f, "elections under overload: {}", self.elections)?;
+        if !self.has_separate_cpus {
+            writeln!(f, "warning: the load generator shared the nodes' CPUs, which lowers the goodput")?;
+        }
         let verdict = if self.goal_met { "met" } else { "missed" };
         writeln!(f, "goal (300 % offered, goodput above 80 %, no election): {verdict}")
     }
@@ -123,6 +132,14 @@ struct OutcomeCounts {
 }
 
 impl OutcomeCounts {
+    fn add(&mut self, other: &Self) {
+        self.timely += other.timely;
+        self.late += other.late;
+        self.shed += other.shed;
+        self.unknown += other.unknown;
+        self.elapsed += other.elapsed;
+    }
+
     fn record(&mut self, outcome: Result<CommandOutcome, tokio::task::JoinError>) {
         match outcome.unwrap_or(CommandOutcome::Unknown) {
             CommandOutcome::Timely => self.timely += 1,
@@ -272,16 +289,28 @@ pub fn run(
     };
     let rate = |commands: u64, time: Duration| to_f64(commands) * f64::from(plan.batch) / time.as_secs_f64();
 
-    progress.step("capacity", 1);
-    let closed = admin.block_on(offer(&mut send, plan, None));
-    let (capacity, memory_before, terms_before) =
-        (rate(closed.timely + closed.late, closed.elapsed), peak_memory(), terms()?);
+    let nodes: Vec<u32> = (0..processes.size()).filter_map(|index| processes.node(index).1).collect();
+    let separate_cpus = SeparateCpus::assign(&nodes);
+    let (mut closed, mut open) = (OutcomeCounts::default(), OutcomeCounts::default());
+    let (mut memory_before, mut terms_before) = (0, 0);
+    for round in 0..ROUNDS {
+        progress.step("capacity", 1);
+        let counts = admin.block_on(offer(&mut send, plan, None));
+        closed.add(&counts);
+        if round == 0 {
+            (memory_before, terms_before) = (peak_memory(), terms()?);
+        }
+        let capacity = rate(counts.timely + counts.late, counts.elapsed);
+        if capacity > 0.0 {
+            progress.step("overload", 1);
+            let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
+            open.add(&admin.block_on(offer(&mut send, plan, Some(interval))));
+        }
+    }
+    let capacity = rate(closed.timely + closed.late, closed.elapsed);
     if capacity <= 0.0 {
         return Err(LoadError::Process("no command was acknowledged".to_owned()));
     }
-    progress.step("overload", 1);
-    let interval = Duration::from_secs_f64(f64::from(plan.batch) / (OVERLOAD_FACTOR * capacity));
-    let open = admin.block_on(offer(&mut send, plan, Some(interval)));
     let (memory, elections) = (peak_memory(), terms()?.saturating_sub(terms_before));
 
     progress.step("verify", 1);
@@ -289,16 +318,17 @@ pub fn run(
     if !faults.is_empty() {
         return Ok(OverloadReport { faults, ..OverloadReport::default() });
     }
-    let offered = rate(open.timely + open.late + open.shed + open.unknown, plan.duration);
+    let offered = rate(open.timely + open.late + open.shed + open.unknown, plan.duration * ROUNDS);
     let goodput = rate(open.timely, open.elapsed);
     let is_fully_offered = offered >= 0.95 * OVERLOAD_FACTOR * capacity;
     Ok(OverloadReport {
         verified: true,
         faults,
+        has_separate_cpus: separate_cpus.is_some(),
         capacity_per_second: capacity,
         offered_per_second: offered,
         goodput_per_second: goodput,
-        shed_per_second: rate(open.shed, plan.duration),
+        shed_per_second: rate(open.shed, plan.duration * ROUNDS),
         resident_peak_bytes_at_capacity: memory_before,
         resident_peak_bytes: memory,
         elections,

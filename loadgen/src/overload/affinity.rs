@@ -1,0 +1,65 @@
+//! Gives the load generator and the nodes separate CPUs.
+//!
+//! Sending three times as much takes three times the CPU time. On shared CPUs, the generator would take that from the
+//! nodes, and the benchmark would measure the generator. Needs Linux, `taskset` and at least two CPUs.
+
+use std::process::{Command, Stdio};
+
+/// The generator gets one of this many CPUs, and at least one.
+const CPUS_PER_GENERATOR_CPU: usize = 4;
+
+/// Restricts this process to the generator's CPUs until it is dropped.
+pub(super) struct SeparateCpus {
+    all: Vec<u32>,
+}
+
+impl SeparateCpus {
+    /// Divides this process's CPUs between itself and the node processes. Returns `None` if that is not possible.
+    pub(super) fn assign(nodes: &[u32]) -> Option<Self> {
+        let status = std::fs::read_to_string("/proc/self/status").ok()?;
+        let all = parse_cpu_list(status.lines().find_map(|line| line.strip_prefix("Cpus_allowed_list:"))?)?;
+        if all.len() < 2 {
+            return None;
+        }
+        let separate = Self { all };
+        let (generator, others) = separate.all.split_at((separate.all.len() / CPUS_PER_GENERATOR_CPU).max(1));
+        let is_assigned =
+            restrict(std::process::id(), generator) && nodes.iter().all(|node| restrict(*node, others));
+        is_assigned.then_some(separate)
+    }
+}
+
+impl Drop for SeparateCpus {
+    fn drop(&mut self) {
+        restrict(std::process::id(), &self.all);
+    }
+}
+
+/// Parses the kernel's list format, such as `0-3,8`.
+fn parse_cpu_list(list: &str) -> Option<Vec<u32>> {
+    let mut cpus = Vec::new();
+    for range in list.trim().split(',') {
+        let (first, last) = range.split_once('-').unwrap_or((range, range));
+        cpus.extend(first.parse::<u32>().ok()?..=last.parse().ok()?);
+    }
+    Some(cpus)
+}
+
+/// Restricts all threads of a process to these CPUs, and returns whether that succeeded.
+fn restrict(process: u32, cpus: &[u32]) -> bool {
+    let list = cpus.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
+    let mut taskset = Command::new("taskset");
+    taskset.args(["--all-tasks", "--pid", "--cpu-list", &list, &process.to_string()]);
+    taskset.stdout(Stdio::null()).stderr(Stdio::null()).status().is_ok_and(|status| status.success())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cpu_lists_have_ranges_and_single_cpus() {
+        assert_eq!(parse_cpu_list("\t0-2,8,10-11"), Some(vec![0, 1, 2, 8, 10, 11]));
+        assert_eq!(parse_cpu_list("0-"), None);
+    }
+}
