@@ -42,9 +42,9 @@ impl LoadShedder {
         Self { in_flight: AtomicUsize::new(0), permits: Semaphore::new(PERMITS) }
     }
 
-    /// Returns whether so many calls are in flight that new ones need a permit.
-    pub(super) fn is_crowded(&self) -> bool {
-        self.in_flight.load(Ordering::Relaxed) >= UNGATED_CALLS_MAX
+    /// Returns the number of calls in flight, including those that wait for a permit.
+    pub(super) fn in_flight(&self) -> usize {
+        self.in_flight.load(Ordering::Relaxed)
     }
 
     /// Waits until a call may start. Returns `None` if it must be rejected.
@@ -96,6 +96,6 @@ mod tests {
         }
         assert_eq!(calls.len(), CALLS_MAX);
         drop(calls);
-        assert_eq!(shedder.in_flight.load(Ordering::Relaxed), 0);
+        assert_eq!(shedder.in_flight(), 0);
     }
 }

@@ -20,6 +20,10 @@ use std::sync::Arc;
 /// The path prefixes of the calls that can be rejected.
 const CLIENT_PATHS: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
 
+/// With fewer calls in flight, the shards' backlog rejects nothing on arrival. A few clients with large batches keep a
+/// long queue on purpose, and would only send them again.
+const BACKLOG_CALLS_MIN: usize = 128;
+
 /// Returns the name of a payment call in the metrics, or `None` for any other call.
 fn payment_call(method: &Method, path: &str) -> Option<&'static str> {
     let call = match path {
@@ -54,7 +58,8 @@ impl OverloadControl {
             return Ok((request, None));
         }
         let payment = payment_call(request.method(), path);
-        let is_backlogged = payment.is_some() && self.shedder.is_crowded() && self.gate.is_backlogged();
+        let is_backlogged =
+            payment.is_some() && self.shedder.in_flight() >= BACKLOG_CALLS_MIN && self.gate.is_backlogged();
         if !is_backlogged && let Some(call) = self.shedder.admit().await {
             return Ok((request, Some(call)));
         }
