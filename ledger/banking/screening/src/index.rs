@@ -8,7 +8,7 @@
 use crate::dictionary::VariantGroup;
 use crate::matcher::span_similarity;
 use crate::name::{Name, WordSpan};
-use crate::spelling::{SoundShape, key_of};
+use crate::spelling::{SoundSketch, key_of};
 use std::collections::HashMap;
 
 /// The number of words after which a [`SearchMemory`] forgets them, which bounds its size.
@@ -23,8 +23,8 @@ struct IndexedSpan {
     occurrences: Vec<(usize, u32)>,
 }
 
-/// Positions in the table of spans, by key. The shapes rule out most of them without a visit to the table.
-type SpansByKey = HashMap<u64, Vec<(usize, SoundShape)>>;
+/// Positions in the table of spans, by key. The sketches rule out most of them without a visit to the table.
+type SpansByKey = HashMap<u64, Vec<(usize, SoundSketch)>>;
 
 /// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
 #[derive(Clone, Copy)]
@@ -108,7 +108,7 @@ impl NameIndex {
             &mut self.joined_by_key
         };
         for key in span.spelling.keys() {
-            by_key.entry(*key).or_default().push((position, span.spelling.shape));
+            by_key.entry(*key).or_default().push((position, span.spelling.sketch()));
         }
         if let Some(group) = span.variant_group {
             self.by_variant_group.entry(group).or_default().push(position);
@@ -122,9 +122,11 @@ impl NameIndex {
         let mut found = variants.cloned().unwrap_or_default();
         let tables = [&self.single_by_key, &self.joined_by_key];
         for table in &tables[..=usize::from(span.words.is_power_of_two())] {
-            let listed = span.spelling.keys().iter().filter_map(|key| table.get(key)).flatten();
-            let may_be_similar = listed.filter(|(_, shape)| span.spelling.shape.may_be_similar(*shape));
-            found.extend(may_be_similar.map(|(position, _)| position));
+            for key in span.spelling.keys() {
+                let listed = table.get(key).into_iter().flatten();
+                let may_be_similar = listed.filter(|(_, sketch)| span.spelling.may_be_similar(*key, sketch));
+                found.extend(may_be_similar.map(|(position, _)| position));
+            }
         }
         if !span.words.is_power_of_two() {
             found.extend(

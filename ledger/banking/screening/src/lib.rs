@@ -24,6 +24,7 @@
 //! words are translated, and Japanese kanji are read as Chinese.
 
 mod dictionary;
+mod distance;
 mod index;
 mod lists;
 mod matcher;

@@ -7,6 +7,7 @@
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
+use crate::distance::{COST_MAX, TRANSPOSITION, TYPO, distance, is_vowel, substitution_cost};
 use crate::pinyin::is_pinyin;
 use std::sync::LazyLock;
 
@@ -16,10 +17,6 @@ pub(crate) const EQUAL: u32 = 1_000;
 const SAME_SOUND: u32 = 960;
 /// The similarity of words with equal consonants, if one was written without vowels.
 const SAME_CONSONANTS: u32 = 900;
-/// The cost of an edit that no convention explains.
-const TYPO: u32 = 100;
-/// The cost of swapping two adjacent letters.
-const TRANSPOSITION: u32 = 60;
 /// The length of the shortest word in which two letters may be swapped.
 const SWAPPED_LETTERS_MIN: usize = 4;
 /// The largest distance that conventions explain, even between two common names.
@@ -81,23 +78,32 @@ pub(crate) struct Spelling {
     /// Whether the word can be one or two syllables of Hanyu Pinyin.
     pub(crate) is_pinyin: bool,
     pub(crate) sound: Vec<u8>,
-    pub(crate) shape: SoundShape,
+    shape: SoundShape,
     /// The hashes of the skeletons of all readings, followed by those of the variants that lack one consonant.
     keys: Vec<u64>,
     skeleton_count: usize,
+    /// The key that words with the same letters in another order share.
+    letters_key: u64,
     /// One bit for each key. Words without a common bit have no common key.
     key_bits: u64,
 }
 
 /// A summary of a sound, from which a lower bound of the distance to another follows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct SoundShape {
+struct SoundShape {
     length: u8,
     lacks_vowels: bool,
     /// The set of the sound's letters. Similar sounds, such as `s` and `S`, may share a bit.
     letters: u32,
     /// The letters, and those that can replace one of them for less than the cost of a typing error.
     replacements: u32,
+}
+
+/// A shape with the sound itself, if that is short. An index can test it without a visit to the word.
+#[derive(Clone, Copy)]
+pub(crate) struct SoundSketch {
+    shape: SoundShape,
+    sound: [u8; 16],
 }
 
 const fn letter_bit(letter: u8) -> u32 {
@@ -128,12 +134,12 @@ impl SoundShape {
             5 => 70,
             6 | 7 => TYPO,
             8 | 9 => 130,
-            _ => 170,
+            _ => COST_MAX,
         }
     }
 
     /// Returns `false` only if [`Spelling::similarity`] finds no similarity.
-    pub(crate) fn may_be_similar(self, other: Self) -> bool {
+    fn may_be_similar(self, other: Self) -> bool {
         const WEAK_LETTERS: u32 = letter_bit(b'a')
             | letter_bit(b'e')
             | letter_bit(b'i')
@@ -158,10 +164,6 @@ impl SoundShape {
             }
         }
     }
-}
-
-fn is_vowel(letter: u8) -> bool {
-    matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u')
 }
 
 pub(crate) fn sound_of(text: &str, lacks_vowels: bool) -> Vec<u8> {
@@ -237,67 +239,6 @@ pub(crate) fn key_of<'a>(letters: impl IntoIterator<Item = &'a u8>) -> u64 {
     hash ^ hash >> 32
 }
 
-fn substitution_cost(one: u8, other: u8) -> u32 {
-    match &[one.min(other), one.max(other)] {
-        _ if one == other => 0,
-        b"ou" | b"ei" | b"fv" | b"sz" | b"CS" | b"Zz" | b"Zd" => 20,
-        b"ae" | b"ij" | b"Ss" | b"gk" | b"gj" | b"Ch" | b"Ck" => 30,
-        b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" | b"Cj" | b"Cz" => 55,
-        _ if is_vowel(one) && is_vowel(other) => 60,
-        _ => TYPO,
-    }
-}
-
-/// Returns the cost of inserting the letter at `index`. A vowel next to another, or an "h", is often left out.
-fn insertion_cost(sound: &[u8], index: usize) -> u32 {
-    let is_vowel_at = |index: Option<usize>| {
-        index.and_then(|index| sound.get(index)).is_some_and(|letter| is_vowel(*letter))
-    };
-    match sound[index] {
-        vowel if is_vowel(vowel) && (is_vowel_at(index.checked_sub(1)) || is_vowel_at(Some(index + 1))) => 30,
-        b'e' => 45,
-        letter if is_vowel(letter) || letter == b'h' => 60,
-        _ => TYPO,
-    }
-}
-
-/// Returns the weighted Damerau-Levenshtein distance, unless it exceeds `cost_max`.
-fn distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
-    let width = other.len() + 1;
-    // The first row holds the costs of inserting the letters of `other`, and the matrix follows.
-    let mut cells = vec![0; (one.len() + 2) * width];
-    let (insertions, costs) = cells.split_at_mut(width);
-    for column in 1..width {
-        insertions[column] = insertion_cost(other, column - 1);
-        costs[column] = costs[column - 1] + insertions[column];
-    }
-    let mut previous_min = 0;
-    for row in 1..=one.len() {
-        let deletion = insertion_cost(one, row - 1);
-        let mut row_min = costs[(row - 1) * width] + deletion;
-        costs[row * width] = row_min;
-        for column in 1..width {
-            let at = row * width + column;
-            let mut best = (costs[at - width] + deletion).min(costs[at - 1] + insertions[column]);
-            if costs[at - width - 1] <= cost_max {
-                best = best.min(costs[at - width - 1] + substitution_cost(one[row - 1], other[column - 1]));
-            }
-            if row > 1 && column > 1 && one[row - 1] == other[column - 2] && one[row - 2] == other[column - 1]
-            {
-                best = best.min(costs[at - 2 * width - 2] + TRANSPOSITION);
-            }
-            costs[at] = best;
-            row_min = row_min.min(best);
-        }
-        // Only a transposition can skip a row.
-        if row_min.min(previous_min + TRANSPOSITION) > cost_max {
-            return None;
-        }
-        previous_min = row_min;
-    }
-    costs.last().copied().filter(|cost| *cost <= cost_max)
-}
-
 /// Returns whether a word that is written without short vowels can be pronounced as `spoken`.
 fn can_be_read_as(written: &[u8], spoken: &[u8]) -> bool {
     let readings = |letter: u8| -> &[u8] {
@@ -366,19 +307,36 @@ impl Spelling {
         for key in shortened {
             add(&mut keys, key);
         }
+        let letters_key = text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(key_of(&[letter])));
         if !is_joined && text.len() >= SWAPPED_LETTERS_MIN {
-            // Words with the same letters in another order share this key.
-            add(&mut keys, text.bytes().fold(0, |sum: u64, letter| sum.wrapping_add(key_of(&[letter]))));
+            add(&mut keys, letters_key);
         }
         let key_bits = keys.iter().fold(0, |bits, key| bits | 1 << (key % 64));
         let is_pinyin = !lacks_vowels && is_pinyin(&text);
         let shape = SoundShape::of(&sound, lacks_vowels);
-        Self { text, lacks_vowels, is_pinyin, sound, shape, keys, skeleton_count, key_bits }
+        Self { text, lacks_vowels, is_pinyin, sound, shape, keys, skeleton_count, letters_key, key_bits }
     }
 
     /// Returns the keys under which similar words are found.
     pub(crate) fn keys(&self) -> &[u64] {
         &self.keys
+    }
+
+    pub(crate) fn sketch(&self) -> SoundSketch {
+        SoundSketch {
+            shape: self.shape,
+            sound: std::array::from_fn(|index| self.sound.get(index).copied().unwrap_or(0)),
+        }
+    }
+
+    /// Returns `false` only if [`Self::similarity`] finds no similarity, or if another common key returns `true`.
+    pub(crate) fn may_be_similar(&self, key: u64, other: &SoundSketch) -> bool {
+        let is_close = |sound| distance(&self.sound, sound, self.shape.cost_max(other.shape)).is_some();
+        self.shape.may_be_similar(other.shape)
+            && (self.lacks_vowels
+                || other.shape.lacks_vowels
+                || key == self.letters_key
+                || other.sound.get(..usize::from(other.shape.length)).is_none_or(is_close))
     }
 
     fn skeletons(&self) -> &[u64] {
@@ -434,18 +392,13 @@ impl Spelling {
             return Some(SAME_SOUND);
         }
         let length = u32::try_from(longer).unwrap_or(u32::MAX);
-        if may_be_mistyped && self.has_letters_swapped(other) && self.shape.may_be_similar(other.shape) {
+        let may_be_swapped =
+            may_be_mistyped && [self, other].iter().all(|word| word.keys.contains(&self.letters_key));
+        if may_be_swapped && self.has_letters_swapped(other) && self.shape.may_be_similar(other.shape) {
             return Some(SAME_SOUND - TRANSPOSITION * 10 / length);
         }
         let cost_max = if may_be_mistyped { self.shape.cost_max(other.shape) } else { CONVENTION_COST_MAX };
-        // Typing errors are rare in the first letter, and different names often differ only there.
-        let is_first_letter_wrong = self
-            .sound
-            .first()
-            .zip(other.sound.first())
-            .is_some_and(|(one, other)| substitution_cost(*one, *other) == TYPO);
-        let surcharge = if is_first_letter_wrong { 50 } else { 0 };
-        let cost = distance(&self.sound, &other.sound, cost_max.checked_sub(surcharge)?)? + surcharge;
+        let cost = distance(&self.sound, &other.sound, cost_max)?;
         (!differ_in_gender(&self.text, &other.text)).then(|| SAME_SOUND - cost * 10 / length)
     }
 }

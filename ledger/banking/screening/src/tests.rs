@@ -137,7 +137,7 @@ fn index_finds_what_comparing_all_entries_finds() {
 }
 
 #[test]
-fn shapes_never_rule_out_similar_words() {
+fn sketches_never_rule_out_similar_words() {
     let words: Vec<_> = pairs()
         .iter()
         .flat_map(|(one, other, _)| [one, other])
@@ -159,8 +159,9 @@ fn shapes_never_rule_out_similar_words() {
         let edited = Spelling::new(text, below(8) == 0, false);
         if word.spelling.similarity(&edited, true).is_some() {
             similar += 1;
+            let mut common_keys = word.spelling.keys().iter().filter(|key| edited.keys().contains(key));
             assert!(
-                word.spelling.shape.may_be_similar(edited.shape),
+                common_keys.any(|key| word.spelling.may_be_similar(*key, &edited.sketch())),
                 "{} / {}",
                 word.spelling.text,
                 edited.text

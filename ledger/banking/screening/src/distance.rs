@@ -1,0 +1,152 @@
+//! The edit distance between two sounds, in which the edits that transliteration explains are cheap.
+
+/// The cost of an edit that no convention explains.
+pub(crate) const TYPO: u32 = 100;
+/// The cost of swapping two adjacent letters.
+pub(crate) const TRANSPOSITION: u32 = 60;
+/// The further cost of a wrong first letter. Typing errors are rare there, and different names often differ only there.
+const FIRST_LETTER: u32 = 50;
+/// The lowest cost of inserting a letter.
+const INSERTION_MIN: u32 = 30;
+/// The largest limit of a distance.
+pub(crate) const COST_MAX: u32 = 170;
+/// The number of insertions within that limit, and so the largest offset between letters that correspond.
+const OFFSET_MAX: usize = (COST_MAX / INSERTION_MIN) as usize;
+
+pub(crate) const fn is_vowel(letter: u8) -> bool {
+    matches!(letter, b'a' | b'e' | b'i' | b'o' | b'u')
+}
+
+/// The cost of replacing one ASCII letter with another.
+static SUBSTITUTIONS: [[u8; 128]; 128] = {
+    let (mut table, mut one) = ([[0; 128]; 128], 0_u8);
+    while one < 128 {
+        let mut other = one + 1;
+        while other < 128 {
+            let cost = match &[one, other] {
+                b"ou" | b"ei" | b"fv" | b"sz" | b"CS" | b"Zz" | b"Zd" => 20,
+                b"ae" | b"ij" | b"Ss" | b"gk" | b"gj" | b"Ch" | b"Ck" => 30,
+                b"bp" | b"dt" | b"gh" | b"uv" | b"jz" | b"kz" | b"Cj" | b"Cz" => 55,
+                _ if is_vowel(one) && is_vowel(other) => 60,
+                _ => TYPO.to_le_bytes()[0],
+            };
+            table[one as usize][other as usize] = cost;
+            table[other as usize][one as usize] = cost;
+            other += 1;
+        }
+        one += 1;
+    }
+    table
+};
+
+pub(crate) fn substitution_cost(one: u8, other: u8) -> u32 {
+    SUBSTITUTIONS[usize::from(one % 128)][usize::from(other % 128)].into()
+}
+
+/// Returns the cost of inserting the letter at `index`. A vowel next to another, or an "h", is often left out.
+fn insertion_cost(sound: &[u8], index: usize) -> u32 {
+    let is_vowel_at = |index: usize| sound.get(index).is_some_and(|letter| is_vowel(*letter));
+    match sound[index] {
+        vowel if is_vowel(vowel) && (is_vowel_at(index.wrapping_sub(1)) || is_vowel_at(index + 1)) => {
+            INSERTION_MIN
+        }
+        b'e' => 45,
+        letter if is_vowel(letter) || letter == b'h' => 60,
+        _ => TYPO,
+    }
+}
+
+/// Returns the weighted Damerau-Levenshtein distance, unless it exceeds `cost_max`.
+pub(crate) fn distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
+    let is_first_wrong =
+        one.first().zip(other.first()).is_some_and(|(a, b)| substitution_cost(*a, *b) == TYPO);
+    let surcharge = if is_first_wrong { FIRST_LETTER } else { 0 };
+    Some(edit_cost(one, other, cost_max.checked_sub(surcharge)?)? + surcharge)
+}
+
+/// The cells near the diagonal in one row of the matrix of costs. Only those within the limit are stored.
+#[derive(Clone, Copy, Default)]
+struct CostRow {
+    costs: [u8; 2 * OFFSET_MAX + 1],
+    /// One bit for each stored cell.
+    stored: u16,
+}
+
+impl CostRow {
+    fn offer(&mut self, cell: usize, cost: u32, cost_max: u32) {
+        let (Ok(cost), true) = (u8::try_from(cost), cost <= cost_max) else { return };
+        let Some(known) = self.costs.get_mut(cell) else { return };
+        *known = if self.stored >> cell & 1 == 1 { cost.min(*known) } else { cost };
+        self.stored |= 1 << cell;
+    }
+}
+
+/// Extends each alignment that is within the limit by every edit. For most pairs of words, none is left after three rows.
+fn edit_cost(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
+    let [mut current, mut next, mut after_next] = [CostRow::default(); 3];
+    current.offer(OFFSET_MAX, 0, cost_max);
+    for row in 0..=one.len() {
+        let letter = one.get(row).map(|letter| (*letter, insertion_cost(one, row)));
+        while current.stored != 0 {
+            let cell = current.stored.trailing_zeros() as usize;
+            current.stored &= current.stored - 1;
+            let (column, cost) = (row + cell - OFFSET_MAX, u32::from(current.costs[cell]));
+            if let Some((_, deletion)) = letter {
+                next.offer(cell.wrapping_sub(1), cost + deletion, cost_max);
+            }
+            let Some(&other_letter) = other.get(column) else {
+                if letter.is_none() {
+                    return Some(cost);
+                }
+                continue;
+            };
+            if cost + INSERTION_MIN <= cost_max {
+                current.offer(cell + 1, cost + insertion_cost(other, column), cost_max);
+            }
+            let Some((letter, _)) = letter else { continue };
+            next.offer(cell, cost + substitution_cost(letter, other_letter), cost_max);
+            if one.get(row + 1) == Some(&other_letter) && other.get(column + 1) == Some(&letter) {
+                after_next.offer(cell, cost + TRANSPOSITION, cost_max);
+            }
+        }
+        if next.stored | after_next.stored == 0 {
+            return None;
+        }
+        (current, next, after_next) = (next, after_next, CostRow::default());
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The textbook recurrence, on the whole matrix.
+    fn full_cost(one: &[u8], other: &[u8]) -> u32 {
+        let mut costs = vec![vec![0; other.len() + 1]; one.len() + 1];
+        for (i, j) in (0..=one.len()).flat_map(|i| (0..=other.len()).map(move |j| (i, j))).skip(1) {
+            let is_swap = i > 1 && j > 1 && (one[i - 1], one[i - 2]) == (other[j - 2], other[j - 1]);
+            let edits = [
+                (i > 0).then(|| costs[i - 1][j] + insertion_cost(one, i - 1)),
+                (j > 0).then(|| costs[i][j - 1] + insertion_cost(other, j - 1)),
+                (i > 0 && j > 0).then(|| costs[i - 1][j - 1] + substitution_cost(one[i - 1], other[j - 1])),
+                is_swap.then(|| costs[i - 2][j - 2] + TRANSPOSITION),
+            ];
+            costs[i][j] = edits.into_iter().flatten().min().unwrap();
+        }
+        costs[one.len()][other.len()]
+    }
+
+    #[test]
+    fn pruning_does_not_change_a_distance() {
+        let word = |seed: usize| -> Vec<u8> {
+            (0..seed % 7).map(|at| b"aeikg"[((seed * 7_919) >> (2 * at)) % 5]).collect()
+        };
+        for (one, other) in (0..90).flat_map(|one| (0..90).map(move |other| (word(one), word(other + 45)))) {
+            let cost = full_cost(&one, &other);
+            for cost_max in [45, COST_MAX] {
+                assert_eq!(edit_cost(&one, &other, cost_max), Some(cost).filter(|cost| *cost <= cost_max));
+            }
+        }
+    }
+}
