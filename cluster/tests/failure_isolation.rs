@@ -3,9 +3,9 @@
 //! row is covered without a change here.
 
 use crate::test_cluster::{PRODUCT, TestCluster, execute_status};
-use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_book::operations::{RoutingKey, WriteOperation};
+use fen_book::{AccountId, TransferId};
 use fen_json::report::{Report, ReportParameters, ReportSubject};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -215,11 +215,28 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     let expected = control.run_local_requests(&cluster).await;
     let created = expected.iter().filter(|outcome| outcome.contains("created")).count();
     assert!(created * 2 > WriteOperation::ALL.len(), "most examples must take effect: {expected:#?}");
+    let accounts = [0x1fc, 0x2fc].map(|number: u128| (u128::from(u64::MAX) << 64 | number).to_string());
+    let internal_ids: Vec<_> = ids_on(&cluster, HEALTHY, 9_000_000).take(2).map(TransferId::new).collect();
+    let events = accounts.each_ref().map(|id| json!({"id": id, "ledger": 156, "code": 9}));
+    let transfer = json!({"id": internal_ids[0].get().to_string(), "debit_account_id": accounts[0],
+        "credit_account_id": accounts[1], "amount": "1", "ledger": 156, "code": 9});
+    for command in [
+        json!({"op": "create_accounts", "events": events}),
+        json!({"op": "create_transfers", "events": [transfer]}),
+    ] {
+        assert_eq!(execute_status(&cluster.client, &command.to_string()).await, "created", "{command}");
+    }
 
     stop_shard(&cluster, LOST).await;
     assert_eq!(unaffected.run_local_requests(&cluster).await, expected);
     let products = send(&cluster, 0, &json!({"op": "lookup_deposit_products"}), LONG).await;
     assert_eq!(products.unwrap()["product_id"], "2");
+
+    // The id of a transfer between two control accounts determines its shard, which alone can tell that it is missing.
+    let found = cluster.client.lookup_internal_transfers(&internal_ids).await.unwrap();
+    let payees =
+        found.iter().map(|transfer| transfer.map(|transfer| transfer.credit_account_id.get().to_string()));
+    assert_eq!(payees.collect::<Vec<_>>(), [Some(accounts[1].clone()), None]);
 
     // A new id needs only its home shard and its owner's.
     for (home_shard, outcome) in

@@ -1,8 +1,8 @@
 //! The bank's own names for its products and accounts, from files in the node's files directory.
 //!
-//! The ledger knows products and account codes by number only. `console.toml` names the products, and
-//! `chart.toml` is the chart of accounts. Both are optional and are read again every few seconds. A request
-//! sees one version of them, through [`BankSettings::current`].
+//! The ledger knows products and account codes by number only. `console.toml` names the products and has the
+//! address of `fen-interbank`, and `chart.toml` is the chart of accounts. Both are optional and are read again every
+//! few seconds. A request sees one version of them, through [`BankSettings::current`].
 
 use crate::i18n::MessageCatalog;
 use fen_accounting::Chart;
@@ -28,6 +28,8 @@ enum Name {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Names {
+    /// The address of the pages of `fen-interbank`.
+    interbank: Option<String>,
     loan_products: BTreeMap<String, Name>,
     deposit_products: BTreeMap<String, Name>,
 }
@@ -78,6 +80,11 @@ impl BankSettings {
         self.names.deposit_products.get(id)?.text()
     }
 
+    /// Returns the address of the pages of `fen-interbank`, without a final slash.
+    pub(crate) fn interbank_url(&self) -> Option<&str> {
+        self.names.interbank.as_deref().map(|url| url.trim_end_matches('/'))
+    }
+
     fn read(directory: &Path) -> Self {
         let mut settings = Self::default();
         if let Some(text) = settings.read_file(directory, "console.toml") {
@@ -110,7 +117,12 @@ impl BankSettings {
 }
 
 fn parse_names(text: &str) -> Result<Names, String> {
-    fen_tabular::from_toml(text)
+    let names: Names = fen_tabular::from_toml(text)?;
+    if names.interbank.as_ref().is_some_and(|url| !url.starts_with("https://") && !url.starts_with("http://"))
+    {
+        return Err("interbank must begin with https:// or http://".to_owned());
+    }
+    Ok(names)
 }
 
 /// The most recently read settings, and the time at which they were read.

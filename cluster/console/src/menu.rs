@@ -1,5 +1,6 @@
 //! The menu, which lists the pages that the user may open.
 
+use crate::bank_settings::BankSettings;
 use crate::i18n::MessageCatalog;
 use crate::session::Session;
 use fen_access::role::Permission;
@@ -77,7 +78,26 @@ pub(crate) fn menu(session: &Session) -> Markup {
                     } }
                 }
             }
+            (interbank_group(session))
             a.close href="#main" { (messages.frame.close_menu) }
+        }
+    }
+}
+
+/// Renders the links to the pages of `fen-interbank`, which checks its own roles.
+fn interbank_group(session: &Session) -> Markup {
+    let (settings, frame) = (BankSettings::current(), &session.messages().frame);
+    let entries = [
+        ("/", frame.interbank_payments),
+        ("/new", frame.interbank_pay),
+        ("/lists/in_doubt", frame.interbank_in_doubt),
+    ];
+    html! {
+        @if let Some(url) = settings.interbank_url().filter(|_| session.may(Permission::ReadCustomers)) {
+            div {
+                p { (frame.interbank) }
+                ul { @for (path, name) in entries { li { a href=(format!("{url}{path}")) { (name) } } } }
+            }
         }
     }
 }

@@ -118,12 +118,12 @@ async fn voucher_must_balance_and_is_posted_once() {
 #[tokio::test]
 async fn settings_files_name_products_and_report_their_errors() {
     let (ledger, directory) = (bank_with_arrears(), tempfile::tempdir().unwrap());
-    let names = "[loan_products]\n102 = { en = \"Stall <loan>\", zh-Hans = \"摊位贷\" }\n";
+    let names = "interbank = \"https://pay.example/\"\n[loan_products]\n102 = { en = \"Stall <loan>\", zh-Hans = \"摊位贷\" }\n";
     std::fs::write(directory.path().join("console.toml"), names).unwrap();
     std::fs::write(directory.path().join("chart.toml"), "name = 5").unwrap();
     let mut manager = browser_with_files(ledger, directory.path());
     for path in ["/console/loans/5", "/console/products", "/console/dashboard"] {
-        assert_shows(&manager.open(path).await, &["Stall &lt;loan&gt;"]);
+        assert_shows(&manager.open(path).await, &["Stall &lt;loan&gt;", "Other banks"]);
     }
     assert_shows(
         &manager.open("/console/balance-sheet").await,

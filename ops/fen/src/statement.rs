@@ -20,6 +20,7 @@ use fen_ledger::{
 use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
 use fen_workflows::files::reason;
+use fen_workflows::interbank;
 
 /// Print the statement of an account or a loan.
 #[derive(Args, Debug)]
@@ -157,8 +158,14 @@ fn net(ledger: LedgerCode, balances: &Balances) -> String {
 /// was paid.
 pub(crate) fn describe(transfer: &Transfer) -> String {
     let flags = transfer.flags;
+    let term = |name: &str| fen_workflows::language::term(i18n::language(), name);
+    let external = interbank::interbank_payment(transfer).map(|(name, id)| format!("{} {id}", term(name)));
+    let external = external.or_else(|| interbank::card_payment(transfer).map(term));
     if flags.contains(TransferFlags::PENDING) {
         translate!("cli-common-reserved")
+    } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
+    {
+        external
     } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
         translate!(
             "cli-statement-posts-reservation-reservation",

@@ -51,7 +51,7 @@ pub(crate) trait RecordLedger: Connection {
 
 impl RecordLedger for Network {
     fn records(&self, ids: Vec<TransferId>) -> Result<Vec<Option<Transfer>>, ConnectionError> {
-        <dyn Connection>::transfers(self, ids)
+        Ok(self.block_on(self.client().lookup_internal_transfers(&ids))?)
     }
 }
 

@@ -5,7 +5,7 @@ use crate::batching::{self, BatchSender, Batcher, MergedAttempt, Submitted};
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
 use crate::services::ledger;
-use crate::{MERGED_KEY, RETRIED_KEY, retried_chains, wire};
+use crate::{MERGED_KEY, READ_KEY, RETRIED_KEY, retried_chains, wire};
 use bytes::Bytes;
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, CreateAccountStatus, CreateTransferStatus, OpenPending,
@@ -109,6 +109,21 @@ impl Client {
     pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
         transfers(&call!(self.call, ledger.lookup_transfers(message)).await?)
+    }
+
+    /// Returns the transfers with these ids, which must be between two accounts that every shard holds a part of. The id
+    /// determines the shard of such a transfer, so the other shards need not be available.
+    pub async fn lookup_internal_transfers(
+        &self,
+        ids: &[TransferId],
+    ) -> Result<Vec<Option<Transfer>>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
+        let send = |connection| {
+            let mut request = Request::new(message.clone());
+            request.metadata_mut().insert(READ_KEY, MetadataValue::from_static("internal"));
+            async move { ledger(connection).lookup_transfers(request).await }
+        };
+        transfers(&self.call(send).await?)
     }
 
     /// Returns an account's transfers.

@@ -15,6 +15,7 @@ use fen_terms::shown::currency;
 use fen_workflows::customer;
 pub(super) use fen_workflows::formatting::money_in as money;
 use fen_workflows::formatting::{balance, has_user_id, id, parse_id};
+use fen_workflows::interbank;
 use fen_workflows::language::term;
 use fen_workflows::loan::LoanResponse;
 use maud::{Markup, html};
@@ -263,14 +264,30 @@ pub(super) fn price(loan: &LoanResponse) -> String {
     fill!(strings.rate_for, rate, per) + &cost.unwrap_or_default()
 }
 
+/// Describes a card payment or a payment with another bank. The latter links to its page, if the address is known.
+fn describe_external(transfer: &Transfer) -> Option<Markup> {
+    let Some((name, payment)) = interbank::interbank_payment(transfer) else {
+        return interbank::card_payment(transfer).map(|name| html! { (display_term(name)) });
+    };
+    let (text, settings) = (format!("{} {payment}", display_term(name)), BankSettings::current());
+    Some(match settings.interbank_url() {
+        Some(url) => link(&format!("{url}/payments/{payment}"), &text),
+        None => html! { (text) },
+    })
+}
+
 /// Renders a short description of a transfer. For a loan posting, it includes the loan and the component that
 /// was paid.
 pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff);
     let reservation =
         link(&format!("/console/transfers/{}", id(transfer.pending_id.get())), strings.reservation);
+    let external = describe_external(transfer);
     if flags.contains(TransferFlags::PENDING) {
-        html! { (strings.reserved) }
+        html! { (strings.reserved) @if let Some(external) = external { ": " (external) } }
+    } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
+    {
+        external
     } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
         html! { (strings.paid_of) " " (reservation) }
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {

@@ -14,6 +14,7 @@ use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, reason};
+use fen_workflows::interbank::{card_payment, interbank_payment};
 use fen_workflows::language::format_day;
 use fen_workflows::language::term;
 use std::collections::{BTreeSet, HashMap};
@@ -224,7 +225,12 @@ impl DocumentSource<'_> {
             let loan = fen_workflows::formatting::id(transfer.user_data_128);
             return fill!(labels.loan_of, loan, event = term(self.language, event));
         }
-        let posting = fen_ledger::deposit_posting(transfer).map(|name| term(self.language, name));
+        if let Some((name, id)) = interbank_payment(transfer) {
+            return format!("{} {id}", term(self.language, name));
+        }
+        let posting = fen_ledger::deposit_posting(transfer)
+            .or_else(|| card_payment(transfer))
+            .map(|name| term(self.language, name));
         posting.unwrap_or_else(|| labels.payment.to_owned())
     }
 }
