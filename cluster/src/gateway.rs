@@ -115,6 +115,8 @@ pub(crate) struct Call {
     allows_replica_reads: bool,
     /// Whether an account lookup must show one point in time across shards.
     wants_snapshot: bool,
+    /// Whether a transfer lookup is only for transfers between two control accounts.
+    wants_internal: bool,
     /// The staleness of the oldest part of such a read.
     age_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
@@ -126,13 +128,13 @@ impl Call {
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
         let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(TIMEOUT_MAX);
         let (age_ms, leader) = Default::default();
-        Self { deadline, allows_replica_reads, wants_snapshot: false, age_ms, leader }
+        Self { deadline, allows_replica_reads, wants_snapshot: false, wants_internal: false, age_ms, leader }
     }
 
     /// Creates a call with this timeout and this value of [`READ_KEY`].
     fn with_consistency(requested_timeout: Option<Duration>, read: Option<&str>) -> Self {
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
-        Self { wants_snapshot: read == Some("snapshot"), ..call }
+        Self { wants_snapshot: read == Some("snapshot"), wants_internal: read == Some("internal"), ..call }
     }
 
     /// Creates a call from gRPC metadata.
@@ -150,6 +152,7 @@ impl Call {
             deadline: self.deadline,
             allows_replica_reads: false,
             wants_snapshot: false,
+            wants_internal: false,
             age_ms: AtomicU64::new(0),
             leader: AtomicU64::new(0),
         }

@@ -127,7 +127,8 @@ pub const RETRIED_KEY: &str = "fen-retried";
 /// The metadata key with which a caller selects read consistency. With `member`, any replica of the shard
 /// responds from its local state. Without it, the leader responds after a quorum has confirmed its
 /// leadership.
-/// With `snapshot`, an account lookup shows one point in time across shards.
+/// With `snapshot`, an account lookup shows one point in time across shards. With `internal`, a transfer lookup
+/// needs only the shards that store transfers between two of the bank's control accounts under those ids.
 pub const READ_KEY: &str = "fen-read";
 
 /// The metadata key under which a replica returns the maximum age of its response, in milliseconds.

@@ -322,7 +322,7 @@ impl Gateway {
 
     async fn find_transfers(&self, ids: wire::Ids, call: &Call) -> Result<wire::Transfers, ServeError> {
         let directory = self.context.router.directory();
-        if !call.allows_replica_reads && directory.may_have_clearing() {
+        if !call.allows_replica_reads && !call.wants_internal && directory.may_have_clearing() {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
             let found =
@@ -333,8 +333,20 @@ impl Gateway {
             return Ok(wire::Transfers { found: found.into_iter().map(message).collect() });
         }
         let mut found = vec![wire::FoundTransfer { transfer: None }; ids.ids.len()];
+        let internal_shard = |id: &wire::Uint128| {
+            let (id, bank) = (TransferId::new(records::wide(Some(*id))), AccountId::new(u128::MAX - 1));
+            let transfer =
+                Transfer { id, debit_account_id: bank, credit_account_id: bank, ..Transfer::default() };
+            home::keeper(&transfer).and_then(|slot| directory.shard_of(slot))
+        };
+        let shards: Option<BTreeSet<GroupId>> =
+            if call.wants_internal { ids.ids.iter().map(internal_shard).collect() } else { None };
         let query = ShardQuestion::Transfers(ids);
-        for (_group, response) in self.query_until_certain(&query, &has_all_transfers, call).await? {
+        let responses = match shards {
+            Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,
+            None => self.query_until_certain(&query, &has_all_transfers, call).await?,
+        };
+        for (_group, response) in responses {
             let part: wire::Transfers =
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             for (merged, shard_result) in found.iter_mut().zip(part.found) {

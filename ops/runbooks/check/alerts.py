@@ -358,35 +358,64 @@ def endpoint_rejects_events(bank: Bank, page: Page) -> Iterator[None]:
     stop_relay(bank, relay)
 
 
-@trial("FenPaymentInDoubt")
-def clearing_house_is_silent(bank: Bank, page: Page) -> Iterator[None]:
-    """Nothing reads the outbox, so two users record the outcome."""
-    must("fen access issue service/interbank --authority bank/authority --out interbank", bank.folder)
-    (bank.folder / "interbank.toml").write_text(
-        f'cluster = {json.dumps(bank.addresses.split(","))}\ncertificates = "interbank"\nstate = "interbank-state"\n'
-        'scheme = "sepa-instant"\nbank = "COBADEFF"\nclearing_house = "CLRHDEFF"\niban_bank_code = "37040044"\n'
-        "accounts = { settlement = 97301, in_doubt = 97302, suspense = 97303 }\n"
-        'transport = { inbox = "in", outbox = "out" }\n'
-    )
-    for user in ("ann", "bob"):
-        must(f"fen interbank user {user} --role payments --out {user}.token >> interbank.toml", bank.folder)
-    must(f"fen account open 532013000 --currency EUR --overdraft 100.00 {bank.reach}", bank.folder)
+def start_interbank(bank: Bank, order_id: str) -> subprocess.Popen[bytes]:
+    """Starts the service without a clearing house, and orders a payment."""
+    if not (bank.folder / "interbank.toml").exists():
+        must("fen access issue service/interbank --authority bank/authority --out interbank", bank.folder)
+        (bank.folder / "interbank.toml").write_text(
+            f'cluster = {json.dumps(bank.addresses.split(","))}\ncertificates = "interbank"\nstate = "interbank-state"\n'
+            'scheme = "sepa-instant"\nbank = "COBADEFF"\nclearing_house = "CLRHDEFF"\niban_bank_code = "37040044"\n'
+            "accounts = { settlement = 97301, in_doubt = 97302, suspense = 97303 }\n"
+            'transport = { inbox = "in", outbox = "out" }\n'
+        )
+        for user in ("ann", "bob"):
+            must(f"fen interbank user {user} --role payments --out {user}.token >> interbank.toml", bank.folder)
+        must(f"fen account open 532013000 --currency EUR --overdraft 100.00 {bank.reach}", bank.folder)
     bank.prometheus.watch(["127.0.0.1:7490"], "fen-interbank")
     service = bank.beside("fen", "interbank", "--config", "interbank.toml")
     order = (
-        "fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 5.00 --id rent --from-name Ann"
+        f"fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 5.00 --id {order_id} --from-name Ann"
         " --to-name Luc --to-bank PSSTFRPP --config interbank.toml --token ann.token"
     )
     until("the order is accepted", lambda: run_shell(order, bank.folder)[0] == 0)
-    yield
-    places: dict[str, object] = {"/etc/fen/interbank.toml": "interbank.toml", "PAYMENT": "rent", "OUTCOME": "rejected"}
-    page.do("fen interbank status", says="in doubt: 1", places={**places, "TOKEN": "ann.token"})
+    return service
+
+
+def resolve_and_stop(bank: Bank, page: Page, service: subprocess.Popen[bytes], order_id: str) -> None:
+    """Two users record the outcome of a payment in doubt."""
+    places = {"/etc/fen/interbank.toml": "interbank.toml", "PAYMENT": order_id, "OUTCOME": "rejected"}
     for user in ("ann", "bob"):
         page.do("fen interbank resolve", places={**places, "TOKEN": f"{user}.token"})
     ends(bank)
     bank.prometheus.watch([], "fen-interbank")
     service.terminate()
     service.wait(60)
+
+
+INTERBANK_PLACES: dict[str, object] = {"/etc/fen/interbank.toml": "interbank.toml", "TOKEN": "ann.token"}
+
+
+@trial("FenPaymentInDoubt")
+def clearing_house_is_silent(bank: Bank, page: Page) -> Iterator[None]:
+    """Nothing reads the outbox."""
+    service = start_interbank(bank, "rent")
+    yield
+    page.do("fen interbank status", says="in doubt: 1", places=INTERBANK_PLACES)
+    resolve_and_stop(bank, page, service, "rent")
+
+
+@trial("FenPaymentStalled")
+def own_account_is_closed(bank: Bank, page: Page) -> Iterator[None]:
+    """The account for payments in doubt is closed before it has to take over a reservation."""
+    service = start_interbank(bank, "fees")
+    accounts = {"debit_account_id": 97302, "credit_account_id": 97303, "ledger": 978, "code": 1}
+    event = {"id": str(2**70), **accounts, "amount": 0, "flags": ["pending", "closing_debit"]}
+    must(f"echo '{json.dumps({'op': 'create_transfers', 'events': [event]})}' | fen exec {bank.reach}", bank.folder)
+    yield
+    page.do("fen interbank status", says="debit_account_already_closed", places=INTERBANK_PLACES)
+    page.do("fen account show", says=str(uuid.UUID(int=2**70)), places={"ACCOUNT": 97302})
+    page.do("fen void", places={"RESERVATION": 2**70})
+    resolve_and_stop(bank, Page(bank, "FenPaymentInDoubt", page.shows), service, "fees")
 
 
 @trial("FenStandbyBehind")
