@@ -40,7 +40,7 @@ pub(crate) mod last_hour;
 pub(crate) mod leadership_transfer;
 pub(crate) mod log_archive;
 pub(crate) mod log_notices;
-mod member_check;
+pub(crate) mod member_check;
 mod memory;
 pub(crate) mod payer_texts;
 pub(crate) mod payment_latency;

@@ -6,7 +6,7 @@
 pub mod cut;
 mod reads;
 
-pub use reads::ShardQuestion;
+pub use reads::ShardQuery;
 
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};
 use crate::entry_batch::PackedCommand;
@@ -73,13 +73,13 @@ pub enum PeerRequest {
     /// its feed.
     Follow(Bytes),
     /// A linearizable read, served by the leader after a quorum confirms its leadership.
-    Read(ShardQuestion),
+    Read(ShardQuery),
     /// A possibly stale read of this replica's state. The response is the staleness in milliseconds, as a
     /// little-endian `u64`, followed by the result.
-    StaleRead(ShardQuestion),
+    StaleRead(ShardQuery),
     /// A read served by this replica once it has caught up with the leader's state at request time. The
     /// response is the same as for [`PeerRequest::Read`]. Earlier releases reject it.
-    FollowerRead(ShardQuestion),
+    FollowerRead(ShardQuery),
 }
 
 /// A request about payers' remittance texts, which are stored on every node.
@@ -310,13 +310,13 @@ impl PeerRequest {
             }
             STALE_READ_TAG if !bytes.is_empty() => {
                 let tag = bytes.get_u8();
-                ShardQuestion::decode(tag, bytes).map(Self::StaleRead)
+                ShardQuery::decode(tag, bytes).map(Self::StaleRead)
             }
             FOLLOWER_READ_TAG if !bytes.is_empty() => {
                 let tag = bytes.get_u8();
-                ShardQuestion::decode(tag, bytes).map(Self::FollowerRead)
+                ShardQuery::decode(tag, bytes).map(Self::FollowerRead)
             }
-            tag => ShardQuestion::decode(tag, bytes).map(Self::Read),
+            tag => ShardQuery::decode(tag, bytes).map(Self::Read),
         }
     }
 }
@@ -430,68 +430,68 @@ mod tests {
             PeerRequest::Texts(TextsRequest::List(wire::TextsQuery { of_loans: true, ..Default::default() })),
             PeerRequest::Texts(TextsRequest::Erase(wire::TextsQuery::default())),
             PeerRequest::Texts(TextsRequest::Names([7; 32], "0f.plain".to_owned())),
-            PeerRequest::Read(ShardQuestion::LoansOf(ids.clone())),
+            PeerRequest::Read(ShardQuery::LoansOf(ids.clone())),
             PeerRequest::Snapshot(wire::PictureRequest { picture: 7, r#move: 3, offset: 9 }),
             PeerRequest::Follow(Bytes::from_static(b"abc")),
             PeerRequest::ReadIndex,
             PeerRequest::HostsShard,
             PeerRequest::Membership(MembershipRequest::Status),
             PeerRequest::Membership(MembershipRequest::SetVoters(wire::NodeIds { ids: vec![1, 2] })),
-            PeerRequest::Read(ShardQuestion::Positions(ids.clone())),
-            PeerRequest::StaleRead(ShardQuestion::Positions(ids)),
-            PeerRequest::StaleRead(ShardQuestion::Totals),
-            PeerRequest::StaleRead(ShardQuestion::Audit),
-            PeerRequest::StaleRead(ShardQuestion::AuditBehind(7)),
-            PeerRequest::Read(ShardQuestion::Statement(wire::StatementRequest {
+            PeerRequest::Read(ShardQuery::Positions(ids.clone())),
+            PeerRequest::StaleRead(ShardQuery::Positions(ids)),
+            PeerRequest::StaleRead(ShardQuery::Totals),
+            PeerRequest::StaleRead(ShardQuery::Audit),
+            PeerRequest::StaleRead(ShardQuery::AuditBehind(7)),
+            PeerRequest::Read(ShardQuery::Statement(wire::StatementRequest {
                 after: "1:00".to_owned(),
                 ..wire::StatementRequest::default()
             })),
-            PeerRequest::Read(ShardQuestion::GeneralLedger(wire::GeneralLedgerRequest { as_of: Some(0) })),
-            PeerRequest::StaleRead(ShardQuestion::Portfolio),
-            PeerRequest::StaleRead(ShardQuestion::StateSnapshotPiece(wire::ImagePieceRequest {
+            PeerRequest::Read(ShardQuery::GeneralLedger(wire::GeneralLedgerRequest { as_of: Some(0) })),
+            PeerRequest::StaleRead(ShardQuery::Portfolio),
+            PeerRequest::StaleRead(ShardQuery::StateSnapshotPiece(wire::ImagePieceRequest {
                 offset: 7,
                 ..Default::default()
             })),
-            PeerRequest::StaleRead(ShardQuestion::SegmentPiece(wire::SegmentPieceRequest {
+            PeerRequest::StaleRead(ShardQuery::SegmentPiece(wire::SegmentPieceRequest {
                 number: 3,
                 offset: 7,
             })),
-            PeerRequest::StaleRead(ShardQuestion::DayEndStatus),
-            PeerRequest::FollowerRead(ShardQuestion::Portfolio),
-            PeerRequest::Read(ShardQuestion::SearchTransfers(wire::TransferSearch {
+            PeerRequest::StaleRead(ShardQuery::DayEndStatus),
+            PeerRequest::FollowerRead(ShardQuery::Portfolio),
+            PeerRequest::Read(ShardQuery::SearchTransfers(wire::TransferSearch {
                 limit: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuestion::SearchAccounts(wire::AccountSearch {
+            PeerRequest::Read(ShardQuery::SearchAccounts(wire::AccountSearch {
                 limit: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuestion::Turnover(wire::TurnoverRequest {
+            PeerRequest::Read(ShardQuery::Turnover(wire::TurnoverRequest {
                 by_day: true,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuestion::Export(wire::ExportPartRequest {
+            PeerRequest::Read(ShardQuery::Export(wire::ExportPartRequest {
                 from_record: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuestion::Head(wire::HeadsRequest { shard: 7, books: true })),
-            PeerRequest::Read(ShardQuestion::Inclusion(wire::InclusionRequest {
+            PeerRequest::Read(ShardQuery::Head(wire::HeadsRequest { shard: 7, books: true })),
+            PeerRequest::Read(ShardQuery::Inclusion(wire::InclusionRequest {
                 size: 7,
                 ..Default::default()
             })),
-            PeerRequest::Read(ShardQuestion::Consistency(wire::ConsistencyRequest {
+            PeerRequest::Read(ShardQuery::Consistency(wire::ConsistencyRequest {
                 shard: 1,
                 older: 2,
                 newer: 3,
             })),
-            PeerRequest::StaleRead(ShardQuestion::Archive(wire::ArchiveRequest { before: -7 })),
+            PeerRequest::StaleRead(ShardQuery::Archive(wire::ArchiveRequest { before: -7 })),
         ];
         for request in all {
             for protocol in [BY_NAME_SINCE - 1, BY_NAME_SINCE] {
                 assert_eq!(PeerRequest::decode(request.encode_for(protocol, None)).unwrap(), request);
             }
         }
-        let stale_read = PeerRequest::StaleRead(ShardQuestion::Portfolio);
+        let stale_read = PeerRequest::StaleRead(ShardQuery::Portfolio);
         assert!(is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode()));
         assert!(!is_decodable_by(BY_NAME_SINCE - 1, &stale_read.encode_for(BY_NAME_SINCE, None)));
         let timed = take_time(PeerRequest::Plan.encode_for(0, Some(77)));

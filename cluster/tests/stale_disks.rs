@@ -33,7 +33,7 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     assert!(message.contains(&format!("fen cluster replace-node --lost {node}")), "{message}");
     let rejected = cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers();
     assert!(
-        rejected.iter().any(|(rejected, _)| *rejected == node),
+        rejected.iter().any(|(rejected, ..)| *rejected == node),
         "the peer should report the node as rejected: {rejected:?}"
     );
 

@@ -3,13 +3,15 @@
 
     cargo xtask keep items 0.3.0
 
-calls it with what `rustdoc --output-format json` says of each library: items.py OUT.rs CRATE.json ...
+passes it the output of `rustdoc --output-format json` for each library: items.py OUT.rs CRATE.json ...
 
-Items stand at every path at which a program may name them. Of a type, its fields, variants, methods and the traits that
-programs rely on (Clone, Copy, Default, ...) count, too. What a method takes and gives is held by the program beside the list.
+Each item is listed at every path through which a program can name it. A type's entry includes its fields, variants,
+methods and standard traits (Clone, Copy, Default, ...), and its exact shape if a program can construct it or match it
+exhaustively. Method signatures are checked by the release's program.rs.
 """
 
 import json
+import re
 import sys
 from typing import Any
 
@@ -18,17 +20,20 @@ Item = dict[str, Any]
 # Traits of the standard library whose loss breaks a program; others are found by their own items.
 RELIED_ON = {"Clone", "Copy", "Default", "PartialEq", "Eq", "PartialOrd", "Ord", "Hash", "Debug", "Display", "Error"}
 
+# Enums of statuses, commands and replies, which may gain variants.
+GROWING = re.compile(r"(Status|Command|Action|Act|Order|Reply)$")
+
 
 class Library:
-    """One library's items, as rustdoc tells them."""
+    """One library's items, as reported by rustdoc."""
 
     def __init__(self, path: str) -> None:
         with open(path, encoding="utf-8") as file:
-            told = json.load(file)
-        self.index: dict[str, Item] = told["index"]
-        self.root: Item = self.index[str(told["root"])]
+            document = json.load(file)
+        self.index: dict[str, Item] = document["index"]
+        self.root: Item = self.index[str(document["root"])]
         self.lines: dict[str, None] = {}
-        self.told: set[int] = set()
+        self.listed: set[int] = set()
 
     def items(self, numbers: list[int]) -> list[Item]:
         return [item for item in map(self.item, numbers) if item is not None]
@@ -53,7 +58,7 @@ class Library:
                 if target is not None and "module" in target["inner"]:
                     self.list_module(target, path, (*above, target["id"]))
             elif target is None:
-                # Another library's; its own list has what belongs to it.
+                # A re-export from another library, whose own list has the members.
                 self.put(f"use {path}::{inner['name']} as _;")
             elif target["id"] not in above:
                 self.list_item(target, f"{path}::{inner['name']}", above)
@@ -69,11 +74,11 @@ class Library:
             self.list_type(item, inner, path)
 
     def list_type(self, item: Item, inner: Item, path: str) -> None:
-        """A type's parts stand at the first of its paths; the others are lines of their own."""
+        """Lists a type's members under the first of its paths. The other paths get only a `use` line."""
         parameters = inner["generics"]["params"]
-        if item["id"] in self.told or any("lifetime" not in parameter["kind"] for parameter in parameters):
+        if item["id"] in self.listed or any("lifetime" not in parameter["kind"] for parameter in parameters):
             return
-        self.told.add(item["id"])
+        self.listed.add(item["id"])
         name = path + ("<" + ", ".join("'static" for _ in parameters) + ">" if parameters else "")
         kind = inner.get("kind")
         fields = self.items(kind["plain"]["fields"]) if isinstance(kind, dict) and "plain" in kind else []
@@ -87,13 +92,45 @@ class Library:
             self.list_impl(implementation["inner"]["impl"], parts)
         words = [f"{part}({', '.join(sorted(set(names)))})" for part, names in parts.items() if names]
         self.put(f"item! {{ {name}: {' '.join(words)} }}")
+        shape = self.shape(item, inner)
+        if shape is not None:
+            self.put(f"shape! {{ {name}: {shape} }}")
+
+    def shape(self, item: Item, inner: Item) -> str | None:
+        """Returns the arguments of `shape!` if a program can construct the type or match it exhaustively."""
+        if is_non_exhaustive(item):
+            return None
+        if "variants" not in inner:
+            fields = self.field_names(inner["kind"])
+            return None if fields is None else f"struct {fields}"
+        if inner["has_stripped_variants"] or GROWING.search(item["name"]):
+            return None
+        arms = []
+        for variant in self.items(inner["variants"]):
+            fields = self.field_names(variant["inner"]["variant"]["kind"])
+            if fields is None or is_non_exhaustive(variant):
+                return None
+            arms.append(f"{variant['name']}({fields})")
+        return f"enum {', '.join(sorted(arms))}" if arms else None
+
+    def field_names(self, kind: Item | str) -> str | None:
+        """Lists the fields of a struct or a variant, or returns `None` if one of them is private."""
+        if isinstance(kind, str):
+            return ""
+        if "tuple" in kind:
+            return None if None in kind["tuple"] else ", ".join(map(str, range(len(kind["tuple"]))))
+        named = kind.get("plain") or kind["struct"]
+        fields = self.items(named["fields"])
+        if named["has_stripped_fields"] or any(field["visibility"] not in ("public", "default") for field in fields):
+            return None
+        return ", ".join(sorted(raw(field["name"]) for field in fields))
 
     def list_impl(self, inner: Item, parts: dict[str, list[str]]) -> None:
         if inner["is_synthetic"] or inner["blanket_impl"] is not None:
             return
         if inner["trait"] is not None:
             trait = inner["trait"]["path"].split("::")[-1]
-            # With parameters it compares with, or is made from, something else.
+            # A trait with type arguments relates this type to another one.
             is_plain = not ((inner["trait"]["args"] or {}).get("angle_bracketed") or {}).get("args")
             if trait in RELIED_ON and is_plain:
                 parts["traits"].append(trait)
@@ -107,15 +144,17 @@ class Library:
                 parts["members"].append(raw(member["name"]))
 
 
+def is_non_exhaustive(item: Item) -> bool:
+    return "non_exhaustive" in json.dumps(item["attrs"])
+
+
 def raw(name: str) -> str:
     return f"r#{name}" if name in {"type", "ref", "move", "use", "in", "as", "where"} else name
 
 
 def main() -> None:
     out, *paths = sys.argv[1:]
-    lines = [
-        "// Every public item of a release, by `cargo xtask keep`. What does not compile here is gone for programs, too."
-    ]
+    lines = ["// Every public item of a release, listed by `cargo xtask keep`. A compile error here is a breaking change."]
     for path in paths:
         library = Library(path)
         library.list_module(library.root, library.root["name"])

@@ -1,5 +1,5 @@
-//! Checks that every public item of a release still exists at every path that a program could use. This file
-//! only has to compile.
+//! Checks that every public item of a release still exists at every path that a program could use, and that
+//! struct literals and exhaustive matches of its types still compile. This file only has to compile.
 
 #![allow(
     deprecated,
@@ -39,9 +39,30 @@ macro_rules! item {
     };
 }
 
+/// Matches a type without `..` or `_`, which fails to compile once the type gains a field or a variant.
+macro_rules! shape {
+    ($type:ty: struct $($field:tt),*) => {
+        const _: () = {
+            type It = $type;
+            const _: fn(&It) = |it| {
+                let It { $($field: _),* } = it;
+            };
+        };
+    };
+    ($type:ty: enum $($variant:ident($($field:tt),*)),*) => {
+        const _: () = {
+            type It = $type;
+            const _: fn(&It) = |it| match it {
+                $(It::$variant { $($field: _),* } => {})*
+            };
+        };
+    };
+}
+
 include!("../0.1.0/items.rs");
 include!("../0.2.0/items.rs");
 include!("../0.3.0/items.rs");
+include!("../0.3.0/shapes.rs");
 
 #[test]
 fn released_items_compile() {}

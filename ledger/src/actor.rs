@@ -18,7 +18,7 @@
 //! };
 //! clerk.create_transfers(&[pay(7)])?;
 //! ledger.create_transfers(&[pay(8)])?;
-//! let callers = ledger.asked_by(&[TransferId::new(7), TransferId::new(8)])?;
+//! let callers = ledger.requested_by(&[TransferId::new(7), TransferId::new(8)])?;
 //! assert_eq!(callers, [Some("person/clerk-1".to_owned()), Some("local".to_owned())]);
 //! // Nothing was paid between these two: each has its own opener.
 //! clerk.create_accounts(&[account(3)])?;
@@ -43,7 +43,7 @@ use std::sync::Arc;
 /// The name used for callers that give none, meaning the process that embeds the ledger.
 pub const LOCAL: &str = "local";
 
-/// A handle that attributes every command to a named caller, as later reported by [`Ledger::asked_by`].
+/// A handle that attributes every command to a named caller, as later reported by [`Ledger::requested_by`].
 #[derive(Clone, Debug)]
 pub struct Actor<'a> {
     ledger: &'a Ledger,
@@ -158,7 +158,7 @@ fn sealed_caller(
 fn opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> CallerLookup {
     let (Some(since), tail_start) = (callers.since, book.tail_start()) else { return CallerLookup::Unknown };
     let tail_is_complete = tail_start == RecordNumber::default();
-    match book.tail_number_at_stamp(timestamp).or_else(|| tail_is_complete.then_some(tail_start)) {
+    match book.tail_number_at_timestamp(timestamp).or_else(|| tail_is_complete.then_some(tail_start)) {
         None => CallerLookup::InJournal,
         Some(number) if number < since => CallerLookup::Unknown,
         Some(number) => caller_before_record(book, callers, number.min(callers.told_at), timestamp),
@@ -173,7 +173,7 @@ fn opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> Calle
 pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (found, callers) = history.look(move |book| {
-        let callers = book.callers_told().clone();
+        let callers = book.recorded_callers().clone();
         let look_up = |id: &AccountId| {
             let account =
                 book.account(*id).filter(|account| !account.flags.contains(AccountFlags::IMPORTED))?;
@@ -206,10 +206,10 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
 pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (lookups, callers, tail_start) = history.look(move |book| {
-        let callers = book.callers_told().clone();
+        let callers = book.recorded_callers().clone();
         let look_up = |id: &TransferId| {
             let Some(record) = book.tail().find(*id) else { return CallerLookup::InJournal };
-            let number = book.tail_number_at_stamp(record.timestamp).unwrap_or_else(|| book.tail_start());
+            let number = book.tail_number_at_timestamp(record.timestamp).unwrap_or_else(|| book.tail_start());
             tail_caller(book, &callers, number)
         };
         (requested_ids.iter().map(look_up).collect::<Vec<_>>(), callers.clone(), book.tail_start())

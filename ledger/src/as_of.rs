@@ -10,7 +10,7 @@
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::Past;
 use crate::statement::{Bound, bound};
-use fen_book::accounts::shown;
+use fen_book::accounts::client_view;
 use fen_book::{Account, AccountSlot, Book, BusinessDate, RecordNumber, Timestamp};
 use fen_store::journal::PastBalances;
 use fen_terms::Day;
@@ -34,7 +34,7 @@ impl AsOf<'_> {
     pub fn accounts(&self) -> impl Iterator<Item = Account> + '_ {
         let slots = (0u32..).take(self.book.accounts().len()).map(AccountSlot::new);
         slots.filter_map(|slot| {
-            let account = shown(&self.book.accounts().read(slot));
+            let account = client_view(&self.book.accounts().read(slot));
             // In-flight cross-shard payments were not booked yet.
             let as_of = self.past_balances.get(slot).copied();
             let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));
@@ -77,7 +77,7 @@ fn segment_of(number: RecordNumber) -> u32 {
 /// # Errors
 /// Returns [`LedgerError::Stopped`], or [`LedgerError::Damaged`] if a segment from that date on cannot be
 /// read.
-pub fn look_as_of<T: Send + 'static>(
+pub fn read_as_of<T: Send + 'static>(
     history: &impl Past,
     date: BusinessDate,
     reader: impl Fn(&AsOf<'_>) -> T + Send + Sync + 'static,
@@ -108,7 +108,9 @@ pub fn look_as_of<T: Send + 'static>(
                 return ReadAttempt::Sealed(now);
             }
             let mut past_balances = snapshot;
-            book.tail_standing(number, |slot, balances| past_balances.insert_if_absent(slot, balances));
+            book.visit_balances_before(number, |slot, balances| {
+                past_balances.insert_if_absent(slot, balances)
+            });
             ReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, close }))
         })?;
         match result {
@@ -124,7 +126,10 @@ pub fn look_as_of<T: Send + 'static>(
 /// Returns every account as of the end of a business date, in order of creation.
 ///
 /// # Errors
-/// See [`look_as_of`].
+/// See [`read_as_of`].
 pub fn accounts_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<Account>> {
-    look_as_of(history, date, |as_of| as_of.accounts().collect())
+    read_as_of(history, date, |as_of| as_of.accounts().collect())
 }
+
+#[doc(hidden)]
+pub use self::read_as_of as look_as_of;

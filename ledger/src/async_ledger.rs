@@ -68,11 +68,11 @@ impl Ledger {
     /// # use fen_ledger::{AccountId, Ledger, Timestamp};
     /// # use std::sync::Arc;
     /// async fn balance(ledger: &Arc<Ledger>, id: AccountId) -> fen_ledger::LedgerResult<Option<u128>> {
-    ///     let account = ledger.ask(move |ledger| ledger.lookup_accounts(&[id])).await?.remove(0);
+    ///     let account = ledger.spawn_query(move |ledger| ledger.lookup_accounts(&[id])).await?.remove(0);
     ///     Ok(account.map(|account| account.credits_posted.get()))
     /// }
     /// ```
-    pub fn ask<T: Send + 'static>(
+    pub fn spawn_query<T: Send + 'static>(
         self: &Arc<Self>,
         query_fn: impl FnOnce(&Self) -> LedgerResult<T> + Send + 'static,
     ) -> Coming<T> {
@@ -92,7 +92,7 @@ impl Ledger {
     }
 }
 
-/// An async handle to a ledger. Commands can be awaited on any runtime, and [`AsyncLedger::ask`] runs
+/// An async handle to a ledger. Commands can be awaited on any runtime, and [`AsyncLedger::spawn_query`] runs
 /// queries. Cheap to clone.
 ///
 /// ```
@@ -101,7 +101,7 @@ impl Ledger {
 /// async fn open(ledger: &AsyncLedger, id: u128) -> Result<(), Box<dyn std::error::Error>> {
 ///     let account = Account { id: AccountId::new(id), ledger: LedgerCode::new(156), code: Code::new(1), ..Account::default() };
 ///     ledger.create_accounts(&[account]).await?.all_created()?;
-///     let found = ledger.ask(move |ledger| ledger.lookup_accounts(&[AccountId::new(id)])).await?;
+///     let found = ledger.spawn_query(move |ledger| ledger.lookup_accounts(&[AccountId::new(id)])).await?;
 ///     assert!(found[0].is_some());
 ///     Ok(())
 /// }
@@ -129,18 +129,18 @@ impl AsyncLedger {
     ///
     /// # Errors
     /// Same as [`Ledger::submit`], plus any [`LedgerError`] from the command.
-    pub async fn carry_out(&self, body: Body) -> LedgerResult<Reply> {
+    pub async fn execute(&self, body: Body) -> LedgerResult<Reply> {
         match self.0.try_submit(body)? {
             Ok(ticket) => ticket.await,
-            Err(body) => self.0.ask(move |ledger| ledger.submit(body)).await?.await,
+            Err(body) => self.0.spawn_query(move |ledger| ledger.submit(body)).await?.await,
         }
     }
 
-    /// Same as [`Ledger::ask`].
-    pub fn ask<T: Send + 'static>(
+    /// Same as [`Ledger::spawn_query`].
+    pub fn spawn_query<T: Send + 'static>(
         &self,
         query_fn: impl FnOnce(&Ledger) -> LedgerResult<T> + Send + 'static,
     ) -> Coming<T> {
-        self.0.ask(query_fn)
+        self.0.spawn_query(query_fn)
     }
 }

@@ -42,11 +42,11 @@ pub struct Audit {
 }
 
 /// The number of loans folded per batch. A batch blocks commands for a few tens of milliseconds.
-pub const LIVES: u32 = 1_000;
+pub const AUDIT_BATCH_LOANS: u32 = 1_000;
 
-/// Checks up to [`LIVES`] loans, starting at `first`, and reports those that do not match their events.
+/// Checks up to [`AUDIT_BATCH_LOANS`] loans, starting at `first`, and reports those that do not match their events.
 pub(crate) fn audit_loan_batch(book: &Book, first: u32) -> Vec<String> {
-    book.loans().audit_lives(book.accounts(), first, LIVES)
+    book.loans().audit_lives(book.accounts(), first, AUDIT_BATCH_LOANS)
 }
 
 /// Audits a book that holds its entire journal, without refolding its loans.
@@ -118,7 +118,7 @@ impl Audit {
         mut check_batch: impl FnMut(u32) -> LedgerResult<Vec<String>>,
     ) -> LedgerResult<Self> {
         let loans = u32::try_from(self.loans).unwrap_or(u32::MAX);
-        for first in (0..loans).step_by(LIVES as usize) {
+        for first in (0..loans).step_by(AUDIT_BATCH_LOANS as usize) {
             check_batch(first)?.into_iter().for_each(|message| self.record_error(message));
         }
         Ok(self)
@@ -192,7 +192,7 @@ impl Recount {
             .into_iter()
             .chain(book.audit_microfinance())
             .chain(book.batches().audit())
-            .chain(book.receivables().faults())
+            .chain(book.receivables().violated_invariants())
         {
             self.record_error(message);
         }
@@ -406,22 +406,22 @@ impl Recount {
 
 impl Shard {
     /// Recomputes the whole journal and checks every invariant. Loans are not refolded;
-    /// [`Shard::audit_lives`] does that.
+    /// [`Shard::audit_loan_states`] does that.
     pub fn audit_sums(&self) -> Audit {
         let mut sealed = SealedAudit::new(self);
-        sealed.add_up(&self.audit_place(0));
+        sealed.sum_until(&self.audit_position(0));
         sealed.finish(self)
     }
 
     /// Runs the complete audit in one call.
     pub fn audit(&self) -> Audit {
-        let result = self.audit_sums().check_loans(|first| Ok(self.audit_lives(first)));
+        let result = self.audit_sums().check_loans(|first| Ok(self.audit_loan_states(first)));
         result.expect("auditing a directly held shard cannot fail")
     }
 
-    /// Checks up to [`LIVES`] loans in order of creation, starting at `first`, and reports those that do not
+    /// Checks up to [`AUDIT_BATCH_LOANS`] loans in order of creation, starting at `first`, and reports those that do not
     /// match their events.
-    pub fn audit_lives(&self, first: u32) -> Vec<String> {
+    pub fn audit_loan_states(&self, first: u32) -> Vec<String> {
         audit_loan_batch(self.book(), first)
     }
 }

@@ -48,7 +48,7 @@ macro_rules! commands {
             pub async fn $name(&self, $given: $events) -> LedgerResult<$reply> {
                 let $now = || self.ledger().clock();
                 let reply = match $prepared {
-                    Ok(body) => self.carry_out(body).await?,
+                    Ok(body) => self.execute(body).await?,
                     Err(reply) => reply,
                 };
                 let Reply::$kind(told) = reply else { unreachable!("{WRONG_REPLY}") };

@@ -58,7 +58,7 @@ fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
 
 impl Cursor {
     /// Returns the timestamp of the last entry returned.
-    pub fn stamp(&self) -> Timestamp {
+    pub fn timestamp(&self) -> Timestamp {
         self.timestamp
     }
 

@@ -8,7 +8,7 @@ use fen_book::microfinance::{
     PARTY_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
     TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
-use fen_book::purpose::REST_CODE;
+use fen_book::purpose::REMAINDER_CODE;
 use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income};
 use fen_book::{AccountId, Transfer};
 
@@ -20,7 +20,7 @@ const POSTINGS: [(u16, &str); 15] = [
     (ACCRUED_CODE, "interest accrued"),
     (CHARGES_CODE, "account charges"),
     (SWEEP_CODE, "swept"),
-    (REST_CODE, "rest under a spending rule"),
+    (REMAINDER_CODE, "rest under a spending rule"),
     (DISCOUNT_CODE, "earned on a receivable"),
     (TAKINGS_DISBURSEMENT_CODE, "takings loan disbursed"),
     (TAKINGS_SHARE_CODE, "loan repayment from sale"),

@@ -5,7 +5,7 @@
 //! excludes the clock and details of the storage layout.
 
 use crate::shard::{Shard, touched_ids};
-use fen_book::accounts::shown;
+use fen_book::accounts::client_view;
 use fen_book::{AccountSlot, Book, Chunk};
 use fen_store::segment::{self, SegmentHash};
 use sha2::{Digest, Sha256};
@@ -18,7 +18,7 @@ pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
     hasher.update(b"fen books 1");
     for number in 0..book.accounts().len() {
         let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
-        hasher.update(shown(&book.accounts().read(slot)).as_bytes());
+        hasher.update(client_view(&book.accounts().read(slot)).as_bytes());
         let limit = book.accounts().limit(slot);
         if !limit.is_zero() {
             hasher.update(limit.as_bytes());

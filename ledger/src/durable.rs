@@ -111,7 +111,7 @@ impl Durable {
             last_timestamp: shard.book().clock(),
             behaviour: shard.book().behaviour(),
             may_have_takings: shard.book().microfinance().has_takings(),
-            current_caller: Some(shard.book().asks()).filter(|name| !name.is_empty()).map(Arc::from),
+            current_caller: Some(shard.book().caller()).filter(|name| !name.is_empty()).map(Arc::from),
             disk_space: seal_disk_space.clone(),
             release: Arc::clone(&release),
             durable,

@@ -81,7 +81,7 @@ impl LedgerError {
     }
 
     /// Returns whether the same command can be retried unchanged, with the same ids.
-    pub const fn is_worth_trying_again(&self) -> bool {
+    pub const fn is_retryable(&self) -> bool {
         matches!(self.remedy(), Remedy::SendAgain | Remedy::OpenAgain)
     }
 }

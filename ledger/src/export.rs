@@ -203,7 +203,7 @@ struct ExportStart {
 impl ExportStart {
     fn of(book: &Book, period: &Period) -> Self {
         let (mut first, end) = timestamps(period, book);
-        let explicit_value_dates = book.said_value_dates(None);
+        let explicit_value_dates = book.explicit_value_dates(None);
         // A future-dated transfer may have been booked at any earlier time.
         if let Period::Valued { first: from, .. } = period
             && explicit_value_dates.values().any(|on| on >= from)

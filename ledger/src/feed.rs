@@ -16,7 +16,7 @@
 //! the position. A corrupt range is reported as a gap with the missing record numbers, and the feed continues
 //! after it.
 //!
-//! Limits: a page has at most [`CHANGES_MAX`] changes and scans at most [`LOOKED_AT_MAX`]. Disbursements and
+//! Limits: a page has at most [`CHANGES_MAX`] changes and scans at most [`SCANNED_MAX`]. Disbursements and
 //! repayments appear as their transfers, which carry the event's id, loan, operation, date and amount. Terms
 //! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
@@ -37,7 +37,7 @@ use std::sync::Arc;
 /// Maximum number of changes per page.
 pub const CHANGES_MAX: u32 = 8_189;
 /// Maximum number of records scanned per page, so that a very selective filter does not block the caller.
-pub const LOOKED_AT_MAX: u64 = 1 << 20;
+pub const SCANNED_MAX: u64 = 1 << 20;
 
 /// A position in the feed. The default is the beginning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
@@ -54,7 +54,7 @@ impl FeedPosition {
 
     /// Creates the position after `records` records, the last of which has timestamp `timestamp`, and
     /// `accounts` accounts.
-    pub const fn behind(records: u64, accounts: u64, timestamp: Timestamp) -> Self {
+    pub const fn after(records: u64, accounts: u64, timestamp: Timestamp) -> Self {
         Self { records, accounts, timestamp }
     }
 }
@@ -215,7 +215,7 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
             user_data_32: account.user_data_32,
             ledger: account.ledger,
             code: account.code,
-            flags: fen_book::accounts::shown(account).flags.without(AccountFlags::CLOSED),
+            flags: fen_book::accounts::client_view(account).flags.without(AccountFlags::CLOSED),
             timestamp: account.timestamp,
             ..Account::default()
         }
@@ -261,7 +261,7 @@ impl PageBuilder {
     fn is_full(&self) -> bool {
         let limit = if self.request.limit == 0 { CHANGES_MAX } else { self.request.limit.min(CHANGES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
-        self.output.changes.len() >= limit || self.scanned >= LOOKED_AT_MAX
+        self.output.changes.len() >= limit || self.scanned >= SCANNED_MAX
     }
 
     /// Adds the accounts opened before a timestamp. Returns `false` if the page fills up first.
@@ -335,7 +335,7 @@ impl PageBuilder {
     /// Reports a partially read non-money record as a gap, because the rest of it is missing.
     fn abandon_non_money(&mut self) {
         if self.non_money_records.is_within() {
-            self.non_money_records.lose();
+            self.non_money_records.discard_partial();
             self.record_orphan_gap(self.non_money_from.records..self.output.next.records);
         }
     }
@@ -451,3 +451,6 @@ pub fn page(past: &impl Past, request: &FeedRequest) -> LedgerResult<FeedPage> {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::FeedRequest as FeedAsked;
+
+#[doc(hidden)]
+pub use self::SCANNED_MAX as LOOKED_AT_MAX;

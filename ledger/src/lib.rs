@@ -110,6 +110,7 @@ pub mod past;
 pub mod proof;
 mod queries;
 mod recovery;
+mod released;
 pub mod reports;
 mod retired;
 mod seal;
@@ -168,7 +169,7 @@ pub use turnover::{Split, Turnover, TurnoverQuery, Turnovers};
 // Used by the cluster and the tools, which run the engine's parts on their own threads.
 #[doc(hidden)]
 pub use self::{
-    audit::{AuditPosition, LIVES, SealedAudit},
+    audit::{AUDIT_BATCH_LOANS, AUDIT_BATCH_LOANS as LIVES, AuditPosition, SealedAudit},
     deposit_postings::{deposit_posting, deposit_role, receivable_posting},
     recovery::CHECKPOINT as CHECKPOINT_FOLDER,
 };
@@ -273,7 +274,7 @@ impl Ledger {
             Backend::Memory(memory) => {
                 let (reply, receiver) = oneshot::channel();
                 let mut memory = lock(memory);
-                memory.book.asked_by(actor.map_or("", |actor| actor));
+                memory.book.set_caller(actor.map_or("", |actor| actor));
                 let _receiver_is_alive = reply.send(memory.apply(&body));
                 Ok(Ticket { receiver, stop: StopReason::default() })
             }
@@ -344,7 +345,7 @@ impl Ledger {
 
     /// Returns the commands that failed an assertion in some release and were skipped without effect. For a
     /// day-end, only one loan or deposit was quarantined. The list should be empty.
-    pub fn passed_over(&self) -> Vec<SkippedCommand> {
+    pub fn skipped_commands(&self) -> Vec<SkippedCommand> {
         match &self.backend {
             Backend::Memory(_) => Vec::new(),
             Backend::Durable(durable) => durable.skipped(),

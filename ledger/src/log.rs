@@ -162,9 +162,11 @@ impl Log {
         let (kind, body) = command.encode();
         self.may_have_takings |=
             matches!(submission.body, Body::Agreements(_)) && AgreementCommand::has_microfinance(body);
-        let timestamps =
-            if self.may_have_takings { command.stamp_count_with_takings() } else { command.stamp_count() }
-                as u64;
+        let timestamps = if self.may_have_takings {
+            command.timestamp_count_with_takings()
+        } else {
+            command.timestamp_count()
+        } as u64;
         let timestamp = match submission.body {
             // These entries do not advance the ledger's clock, so the following command keeps its timestamp.
             Body::Behave(_) | Body::Caller(_) => self.last_timestamp,

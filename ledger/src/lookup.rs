@@ -325,7 +325,8 @@ pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>
         let covered = u32::try_from(covered).unwrap_or(u32::MAX);
         let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
         let all = slots(book);
-        let account = |slot: u32| fen_book::accounts::shown(&book.accounts().read(AccountSlot::new(slot)));
+        let account =
+            |slot: u32| fen_book::accounts::client_view(&book.accounts().read(AccountSlot::new(slot)));
         let belongs_to_customer = |account: &Account| {
             customer_of(account.id) == Some(customer) && book.accounts().serves(account.id)
         };

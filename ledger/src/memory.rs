@@ -13,7 +13,7 @@ pub(crate) struct Memory {
 impl Memory {
     pub(crate) fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
-        book.behave(Behaviour::NEWEST);
+        book.set_behaviour(Behaviour::NEWEST);
         Self { book, clock: start }
     }
 
@@ -25,8 +25,8 @@ impl Memory {
     pub(crate) fn apply(&mut self, body: &Body) -> LedgerResult<Reply> {
         let command = body.command();
         let timestamp =
-            self.clock_after(u64::try_from(self.book.stamp_count(&command)).unwrap_or(u64::MAX))?;
-        let reply = self.book.apply(&command, timestamp, &Prefetch::nothing());
+            self.clock_after(u64::try_from(self.book.timestamp_count(&command)).unwrap_or(u64::MAX))?;
+        let reply = self.book.apply(&command, timestamp, &Prefetch::empty());
         self.clock = timestamp;
         Ok(reply)
     }

@@ -43,8 +43,8 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-    pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {
-        self.look(move |book| book.batches().standing().find(which))
+    pub fn standing_instructions(&self, which: Which) -> LedgerResult<Instructions> {
+        self.look(move |book| book.batches().standing_instructions().find(which))
     }
 
     /// Returns the business date, or `None` before the first loan or day-end.
@@ -222,7 +222,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-    pub fn begin_of(&self, date: BusinessDate) -> LedgerResult<Timestamp> {
+    pub fn start_of_day(&self, date: BusinessDate) -> LedgerResult<Timestamp> {
         let period = Period::Booked { first: date, last: date };
         self.look(move |book| statement::timestamps(&period, book).0)
     }
@@ -231,7 +231,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Same as the linked function.
-    pub fn asked_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
+    pub fn requested_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
         Ok(default_to_local(actor::requested_by(self, ids)?))
     }
 

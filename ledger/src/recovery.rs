@@ -182,8 +182,8 @@ impl Recoverer {
         }
         let book = replay.shard.book();
         let Some(failed) = replay.suspect_entry else { return Ok(Some(replay.shard.applied().get() + 1)) };
-        let item = book.day_end_item().map(|item| (item, book.id_of(item)));
-        self.skipped.add(failed.with_failure(reason, item))?;
+        let task = book.day_end_task().map(|task| (task, book.day_end_task_id(task)));
+        self.skipped.add(failed.with_failure(reason, task))?;
         Ok(None)
     }
 }
@@ -252,13 +252,13 @@ impl<'a> LogReplay<'a> {
     /// Applies an entry, omitting whatever is listed as skipped. The clock advances either way.
     fn apply(&mut self, entry: &Entry<'_>, command: &Command<'_>) -> LedgerResult<LedgerResult<Reply>> {
         let listed = self.skipped.for_entry(entry.index.get());
-        if let Some(skipped_entry) = listed.iter().find(|listed| listed.set_aside.is_none()) {
+        if let Some(skipped_entry) = listed.iter().find(|listed| listed.quarantined.is_none()) {
             let no_op = Command::Unreadable { kind: entry.kind, body: entry.body };
             self.shard.apply(entry.index, &no_op, entry.timestamp)?;
             return Ok(Err(failure_error(skipped_entry)));
         }
-        for (item, _) in listed.iter().filter_map(|listed| listed.set_aside) {
-            self.shard.set_aside_in_day_end(item);
+        for (task, _) in listed.iter().filter_map(|listed| listed.quarantined) {
+            self.shard.quarantine_day_end_task(task);
         }
         self.shard.apply(entry.index, command, entry.timestamp).map(Ok)
     }

@@ -3,7 +3,7 @@
 //! Each report is a consistent snapshot, read between two commands. Commands wait while it is read.
 
 use crate::Ledger;
-use crate::as_of::look_as_of;
+use crate::as_of::read_as_of;
 use crate::error::LedgerResult;
 use crate::past::Past;
 use crate::totals::Total;
@@ -124,13 +124,13 @@ pub fn day_end_status(book: &Book) -> DayEndStatus {
 /// # Errors
 /// Returns the same errors as that method.
 pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
-    look_as_of(history, date, |snapshot| snapshot.accounts().collect::<TrialBalance>().into_lines())
+    read_as_of(history, date, |snapshot| snapshot.accounts().collect::<TrialBalance>().into_lines())
 }
 
 /// Returns the current state of every account, in the order they were opened.
 pub fn accounts(book: &Book) -> impl Iterator<Item = Account> + '_ {
     let slots = (0_u32..).take(book.accounts().len()).map(AccountSlot::new);
-    slots.map(|slot| fen_book::accounts::shown(&book.accounts().read(slot)))
+    slots.map(|slot| fen_book::accounts::client_view(&book.accounts().read(slot)))
 }
 
 /// A trial balance builder, fed with accounts or with the partial results of several shards.

@@ -74,7 +74,7 @@ impl<T: PartialOrd + Copy> Bounds<T> {
 impl Bounds<Timestamp> {
     /// Returns the part of the bounds after a timestamp, in the direction of the search.
     #[must_use]
-    pub fn behind(&self, timestamp: Timestamp, direction: Direction) -> Self {
+    pub fn after(&self, timestamp: Timestamp, direction: Direction) -> Self {
         let (min, max) = self.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
         match direction {
             Direction::OldestFirst => {
@@ -129,9 +129,9 @@ pub struct TransferSearch {
 impl TransferSearch {
     /// Returns whether a transfer matches. A cross-shard transfer is returned by the payer's shard, and by
     /// the payee's shard if the search names the payee's account.
-    pub fn finds(&self, transfer: &Transfer) -> bool {
+    pub fn matches(&self, transfer: &Transfer) -> bool {
         let names_account = self.account_id.or(self.debit_account_id).or(self.credit_account_id).is_some();
-        if transfer.flags.contains(TransferFlags::FROM_ELSEWHERE) && !names_account {
+        if transfer.flags.contains(TransferFlags::FROM_OTHER_SHARD) && !names_account {
             return false;
         }
         let transfer = &as_submitted(transfer);
@@ -245,7 +245,7 @@ pub struct AccountSearch {
 
 impl AccountSearch {
     /// Returns whether an account matches.
-    pub fn finds(&self, account: &Account) -> bool {
+    pub fn matches(&self, account: &Account) -> bool {
         let matches_holder = match self.holders {
             Holders::Anyone => true,
             Holders::Customers => customer_of(account.id).is_some(),
@@ -254,7 +254,7 @@ impl AccountSearch {
         matches_holder
             && self.id.contains(&account.id)
             && self.customer.is_none_or(|customer| customer_of(account.id) == Some(customer))
-            && self.finds_balances(account)
+            && self.matches_balances(account)
             && self.user_data_128.contains(&account.user_data_128)
             && self.user_data_64.contains(&account.user_data_64)
             && self.user_data_32.contains(&account.user_data_32)
@@ -267,7 +267,7 @@ impl AccountSearch {
 
     /// Returns whether the balances match. For the bank's own accounts, this must be evaluated on the sum of
     /// their per-shard parts.
-    pub fn finds_balances(&self, account: &Account) -> bool {
+    pub fn matches_balances(&self, account: &Account) -> bool {
         self.debits_pending.contains(&account.debits_pending)
             && self.debits_posted.contains(&account.debits_posted)
             && self.credits_pending.contains(&account.credits_pending)
@@ -276,8 +276,9 @@ impl AccountSearch {
 
     fn scan(&self, book: &Book) -> Vec<Account> {
         let limit = usize::try_from(self.limit.min(FOUND_MAX)).unwrap_or(usize::MAX);
-        let account_at = |slot: u32| fen_book::accounts::shown(&book.accounts().read(AccountSlot::new(slot)));
-        let is_match = |account: &Account| self.finds(account) && book.accounts().serves(account.id);
+        let account_at =
+            |slot: u32| fen_book::accounts::client_view(&book.accounts().read(AccountSlot::new(slot)));
+        let is_match = |account: &Account| self.matches(account) && book.accounts().serves(account.id);
         let slots = self.slots(book);
         match self.direction {
             Direction::OldestFirst => slots.map(account_at).filter(is_match).take(limit).collect(),
@@ -310,7 +311,7 @@ impl AccountSearch {
 
 fn scan_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
     let limit = usize::try_from(search.limit()).unwrap_or(usize::MAX);
-    let is_match = |record: &&Transfer| search.finds(record);
+    let is_match = |record: &&Transfer| search.matches(record);
     let chunks = book.tail().chunks();
     match search.direction {
         Direction::OldestFirst => {
@@ -345,7 +346,7 @@ pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Tim
 pub fn accounts(history: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     if let Some(customer) = search.customer {
         let mut found = accounts_of(history, customer)?;
-        found.retain(|account| search.finds(account));
+        found.retain(|account| search.matches(account));
         if search.direction.is_reversed() {
             found.reverse();
         }
@@ -390,7 +391,7 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
     let mut sealed = sealed_transfers(journal, history.lookup(), &search.coarse_filter(), below);
     while !search.is_full(&found) {
         match sealed.next() {
-            Some(Ok(next)) if search.finds(&next.record) => found.push(next.record),
+            Some(Ok(next)) if search.matches(&next.record) => found.push(next.record),
             Some(Ok(_)) => {}
             Some(Err(error)) => errors.push(error_message(&error)),
             None => break,
@@ -416,7 +417,7 @@ fn entries(
     let (mut found, mut errors) = (Vec::new(), Vec::new());
     while let Some(page) = statement(history, &request)? {
         errors.extend(page.faults);
-        found.extend(page.lines.iter().map(|line| line.transfer).filter(|record| search.finds(record)));
+        found.extend(page.lines.iter().map(|line| line.transfer).filter(|record| search.matches(record)));
         request.after = page.next.filter(|_| !search.is_full(&found));
         if request.after.is_none() {
             break;

@@ -12,8 +12,8 @@ use fen_book::loan::day_end::DayEndReply;
 use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::snapshot::{Header, Restore, Table, TablePage};
 use fen_book::{
-    AccountId, Behaviour, Book, Chunk, Command, DayEndItem, Named, Prefetch, QueryFilter, RecordNumber,
-    Reply, Side, Timestamp, Transfer, TransferFlags, TransferId,
+    AccountId, Behaviour, Book, Chunk, Command, DayEndTask, Named, Prefetch, QueryFilter, Reply, Side,
+    Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::checkpoint::{CheckpointError, CorruptionMarker, Generation, PageId, PageStore, PageVisitor};
 use fen_store::journal::{Journal, JournalError};
@@ -92,7 +92,7 @@ impl Shard {
     /// # Errors
     /// Returns [`LedgerError::Open`] if a page or the header is corrupt or from another release.
     pub fn restore(store: &PageStore, journal: Arc<Journal>) -> LedgerResult<Self> {
-        let restored = Self::restore_beside(store, journal, &mut |page, _| {
+        let restored = Self::restore_with_other_tables(store, journal, &mut |page, _| {
             Err(format!("table {} is unknown to this release", page.table))
         });
         restored.map_err(|error| {
@@ -106,7 +106,7 @@ impl Shard {
     /// # Errors
     /// Returns [`LedgerError::Damaged`] if the data is corrupt, which another replica's copy can repair.
     /// Otherwise same as [`Shard::restore`], plus any error from `others`.
-    pub fn restore_beside(
+    pub fn restore_with_other_tables(
         store: &PageStore,
         journal: Arc<Journal>,
         others: &mut PageVisitor<'_>,
@@ -173,24 +173,6 @@ impl Shard {
     /// error.
     pub fn set_repairer(&mut self, repairer: Option<Repairer>) {
         self.repairer = repairer;
-    }
-
-    /// The name of [`Shard::tail_start`] in the first release.
-    #[doc(hidden)]
-    pub fn first_young(&self) -> RecordNumber {
-        self.tail_start()
-    }
-
-    /// The name of [`Shard::split_loans`] in the first release.
-    #[doc(hidden)]
-    pub fn part_loans(&mut self, moving: &Slots, side: Side) {
-        self.split_loans(moving, side);
-    }
-
-    /// The name of [`Shard::set_repairer`] in the first release.
-    #[doc(hidden)]
-    pub fn set_mender(&mut self, repairer: Option<Repairer>) {
-        self.set_repairer(repairer);
     }
 
     /// Returns the book for reading.
@@ -273,11 +255,11 @@ impl Shard {
     /// Loads the stored records that a command refers to.
     fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
         if self.journal.chunks() == 0 {
-            return Ok(Prefetch::nothing());
+            return Ok(Prefetch::empty());
         }
         let (mut referenced, mut repairs) = (Named::by(command), 0);
-        self.book.taken_back().for_each(|payment| referenced.note_taken_back(payment));
-        self.book.sales_taken_back(command).iter().for_each(|payment| referenced.note_reversal(payment));
+        self.book.reversed_payments().for_each(|payment| referenced.add_reversed_payment(payment));
+        self.book.sale_reversals(command).iter().for_each(|payment| referenced.add_reversal(payment));
         loop {
             match self.prefetch_referenced(&referenced) {
                 Ok(prefetch) => return Ok(prefetch),
@@ -294,7 +276,7 @@ impl Shard {
     /// During replay the journal is ahead of the book, so records that the book has not applied yet must not
     /// be prefetched.
     fn prefetch_referenced(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
-        let mut prefetch = Prefetch::nothing();
+        let mut prefetch = Prefetch::empty();
         let below = self.tail_start();
         let is_resolved = |id: &TransferId| self.book.pendings().get(*id).is_none();
         let resolved: Vec<TransferId> = referenced.pending_ids.iter().copied().filter(is_resolved).collect();
@@ -319,7 +301,7 @@ impl Shard {
             let filter = QueryFilter { timestamp_min, timestamp_max, limit: 1, ..QueryFilter::default() };
             if let Some(found) = self.journal.query_transfers(&filter, below).next() {
                 found?;
-                prefetch.add_stamp(*timestamp);
+                prefetch.add_timestamp(*timestamp);
             }
         }
         Ok(prefetch)
@@ -360,19 +342,19 @@ impl Shard {
         self.book.forget_chunk(number);
     }
 
-    /// See [`Book::behave`].
-    pub fn behave(&mut self, version: Behaviour) {
-        self.book.behave(version);
+    /// See [`Book::set_behaviour`].
+    pub fn set_behaviour(&mut self, version: Behaviour) {
+        self.book.set_behaviour(version);
     }
 
-    /// See [`Book::pays_elsewhere`].
-    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
-        self.book.pays_elsewhere(payees);
+    /// See [`Book::set_remote_payees`].
+    pub fn set_remote_payees(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
+        self.book.set_remote_payees(payees);
     }
 
-    /// See [`Book::takes_steps`].
-    pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.book.takes_steps(steps);
+    /// See [`Book::set_payment_steps`].
+    pub fn set_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
+        self.book.set_payment_steps(steps);
     }
 
     /// See [`Book::moves_between_shards`].
@@ -390,9 +372,9 @@ impl Shard {
         self.book.expect_closed_payees(posts);
     }
 
-    /// See [`Book::set_lent_elsewhere`].
-    pub fn set_lent_elsewhere(&mut self, product: u128, usage: fen_book::other_shards::ProductUsage) {
-        self.book.set_lent_elsewhere(product, usage);
+    /// See [`Book::set_remote_usage`].
+    pub fn set_remote_usage(&mut self, product: u128, usage: fen_book::other_shards::ProductUsage) {
+        self.book.set_remote_usage(product, usage);
     }
 
     /// See [`Book::forget_sent`].
@@ -402,19 +384,19 @@ impl Shard {
         }
     }
 
-    /// See [`Book::pays_what_is_due`].
-    pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
-        self.book.pays_what_is_due(transfers);
+    /// See [`Book::set_claim_payments`].
+    pub fn set_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
+        self.book.set_claim_payments(transfers);
     }
 
-    /// See [`Book::asked_by`].
-    pub fn asked_by(&mut self, name: &str) {
-        self.book.asked_by(name);
+    /// See [`Book::set_caller`].
+    pub fn set_caller(&mut self, name: &str) {
+        self.book.set_caller(name);
     }
 
-    /// See [`Book::tell_grants`].
-    pub fn tell_grants(&mut self, grants: &str) {
-        self.book.tell_grants(grants);
+    /// See [`Book::record_grants`].
+    pub fn record_grants(&mut self, grants: &str) {
+        self.book.record_grants(grants);
     }
 
     /// See [`Book::release_unpacked`].
@@ -428,9 +410,9 @@ impl Shard {
         self.book.pack_unserved();
     }
 
-    /// See [`Book::set_aside_in_day_end`].
-    pub fn set_aside_in_day_end(&mut self, item: DayEndItem) {
-        self.book.set_aside_in_day_end(item);
+    /// See [`Book::quarantine_day_end_task`].
+    pub fn quarantine_day_end_task(&mut self, task: DayEndTask) {
+        self.book.quarantine_day_end_task(task);
     }
 
     /// See [`Book::split_loans`].

@@ -4,7 +4,7 @@
 //! in the log and would fail again on every replay, so the ledger could never be opened. It is therefore
 //! skipped entirely, with no effect. It is first recorded durably in a file next to the log, which moves with
 //! the directory. For a day-end, only the failing loan, deposit or receivable is quarantined (see
-//! [`DayEndItem`]), and the rest of that day is processed.
+//! [`DayEndTask`]), and the rest of that day is processed.
 //!
 //! ```text
 //! fen passed over, format 1
@@ -22,7 +22,7 @@ use crate::error::{LedgerError, LedgerResult, error_message};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanCommand;
-use fen_book::{Command, DayEndItem};
+use fen_book::{Command, DayEndItem, DayEndTask};
 use fen_store::disk::Disk;
 use sha2::{Digest, Sha256};
 use std::io::ErrorKind;
@@ -49,8 +49,11 @@ pub struct SkippedCommand {
     pub op: String,
     /// The message of the failed assertion.
     pub reason: String,
-    /// For a day-end, the one quarantined item and its client id. For any other command, `None`: the whole
+    /// For a day-end, the one quarantined task and its client id. For any other command, `None`: the whole
     /// command was skipped.
+    pub quarantined: Option<(DayEndTask, u128)>,
+    /// The form of `quarantined` in release 0.3.0, which cannot represent later kinds of task.
+    #[doc(hidden)]
     pub set_aside: Option<(DayEndItem, u128)>,
     /// The SHA-256 of the command's kind and bytes.
     pub(crate) digest: [u8; 32],
@@ -60,26 +63,31 @@ impl SkippedCommand {
     /// Creates an entry for a command before it is known to fail.
     pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
         let (op, digest) = (op(command).to_owned(), digest(command));
-        Self { entry, op, reason: String::new(), set_aside: None, digest }
+        Self { entry, op, reason: String::new(), quarantined: None, set_aside: None, digest }
     }
 
     /// Completes the entry after a failure, with the assertion message and the item that a day-end was
     /// processing.
-    pub(crate) fn with_failure(self, reason: &str, item: Option<(DayEndItem, u128)>) -> Self {
+    pub(crate) fn with_failure(self, reason: &str, task: Option<(DayEndTask, u128)>) -> Self {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
-        let quarantined = item.filter(|_| self.op == DAY_END);
-        Self { reason: reason[..end].trim().to_owned(), set_aside: quarantined, ..self }
+        let quarantined = task.filter(|_| self.op == DAY_END);
+        Self {
+            reason: reason[..end].trim().to_owned(),
+            quarantined,
+            set_aside: released_item(quarantined),
+            ..self
+        }
     }
 
     /// Returns whether the ledger can continue without the command. For a day-end, the failing item must be
     /// known.
     pub(crate) fn can_be_skipped(&self) -> bool {
-        self.set_aside.is_some() || self.op != DAY_END
+        self.quarantined.is_some() || self.op != DAY_END
     }
 
     fn to_line(&self) -> String {
-        let Self { entry, op, reason, set_aside: quarantined, digest } = self;
+        let Self { entry, op, reason, quarantined, digest, .. } = self;
         let scope = quarantined.map_or("whole".to_owned(), |(item, id)| format!("{item} named {id}"));
         format!("entry {entry} of {op}, {scope}, {}: {reason}", HEXLOWER.encode(digest))
     }
@@ -93,7 +101,7 @@ impl SkippedCommand {
             scope => {
                 let (item, id) = scope.split_once(" named ")?;
                 let (kind, index) = item.split_once(' ')?;
-                Some((DayEndItem::from_parts(kind, index.parse().ok()?)?, id.parse().ok()?))
+                Some((DayEndTask::from_parts(kind, index.parse().ok()?)?, id.parse().ok()?))
             }
         };
         let digest = HEXLOWER.decode(parts.next()?.as_bytes()).ok()?.try_into().ok()?;
@@ -101,10 +109,15 @@ impl SkippedCommand {
             entry: entry.parse().ok()?,
             op: op.to_owned(),
             reason: reason.to_owned(),
-            set_aside: quarantined,
+            quarantined,
+            set_aside: released_item(quarantined),
             digest,
         })
     }
+}
+
+fn released_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(DayEndItem, u128)> {
+    quarantined.and_then(|(task, id)| Some((task.item()?, id)))
 }
 
 /// One ledger's list. Clones share the same state.
@@ -149,7 +162,7 @@ impl SkippedList {
         let known = self
             .all()
             .into_iter()
-            .find(|listed| listed.set_aside.is_none() && listed.digest == command_digest)?;
+            .find(|listed| listed.quarantined.is_none() && listed.digest == command_digest)?;
         Some(failure_error(&known))
     }
 
@@ -157,7 +170,8 @@ impl SkippedList {
     pub(crate) fn add(&self, command: SkippedCommand) -> LedgerResult<()> {
         let SkippedCommand { entry, op, reason, .. } = &command;
         let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_known = |known: &SkippedCommand| known.entry == *entry && known.set_aside == command.set_aside;
+        let is_known =
+            |known: &SkippedCommand| known.entry == *entry && known.quarantined == command.quarantined;
         if !command.can_be_skipped() || listed.iter().any(is_known) {
             let text = format!("entry {entry} of the log, {op}, fails and cannot be skipped: {reason}");
             return Err(LedgerError::Stopped(Arc::from(text)));
@@ -269,10 +283,14 @@ mod tests {
             entry: 8,
             op: op.to_owned(),
             reason: "a, b: left == right, 7".to_owned(),
-            set_aside: quarantined,
+            quarantined,
+            set_aside: released_item(quarantined),
             digest: [7; 32],
         };
-        for listed in [of("write_off", None), of("day_end", Some((DayEndItem::Loan(3), u128::MAX)))] {
+        let loan = of("day_end", Some((DayEndItem::Loan(3).into(), u128::MAX)));
+        let borrower = of("day_end", Some((DayEndTask::Borrower(4), 9)));
+        assert!(borrower.to_line().starts_with("entry 8 of day_end, borrower 4 named 9, "));
+        for listed in [of("write_off", None), loan, borrower] {
             assert_eq!(SkippedCommand::from_line(&listed.to_line()), Some(listed));
         }
     }

@@ -91,7 +91,7 @@ pub struct StatementLine {
 
 impl Cursor {
     /// Returns the cursor that points after a statement line.
-    pub fn behind(account_id: AccountId, direction: Direction, line: &StatementLine) -> Self {
+    pub fn after(account_id: AccountId, direction: Direction, line: &StatementLine) -> Self {
         Self { account_id, direction, number: line.number, timestamp: line.transfer.timestamp }
     }
 }
@@ -140,7 +140,7 @@ struct TailStatement {
 }
 
 pub(crate) fn bound(book: &Book, timestamp: Timestamp) -> Bound {
-    match book.tail_number_at_stamp(timestamp) {
+    match book.tail_number_at_timestamp(timestamp) {
         Some(number) => Bound::Number(number),
         None if timestamp.is_zero() || book.tail_start().is_zero() => Bound::Number(RecordNumber::ZERO),
         None => Bound::Timestamp(timestamp),
@@ -247,7 +247,7 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
         bound_balances,
         tail,
         days,
-        value_dates: book.said_value_dates(Some(request.account_id)),
+        value_dates: book.explicit_value_dates(Some(request.account_id)),
     }))
 }
 
@@ -395,7 +395,7 @@ impl Page {
             return None;
         }
         self.lines.pop();
-        self.lines.last().map(|last| Cursor::behind(request.account_id, request.direction, last))
+        self.lines.last().map(|last| Cursor::after(request.account_id, request.direction, last))
     }
 }
 

@@ -22,13 +22,13 @@ impl Ledger {
                 let mut sealed = durable.read(SealedAudit::new)?;
                 loop {
                     let known = sealed.known_accounts();
-                    let position = durable.read(move |shard| shard.audit_place(known))?;
-                    if !sealed.add_up(&position) {
+                    let position = durable.read(move |shard| shard.audit_position(known))?;
+                    if !sealed.sum_until(&position) {
                         break;
                     }
                 }
                 let audit = durable.read(move |shard| sealed.finish(shard))?;
-                audit.check_loans(|first| durable.read(move |shard| shard.audit_lives(first)))
+                audit.check_loans(|first| durable.read(move |shard| shard.audit_loan_states(first)))
             }
         }
     }
@@ -40,10 +40,10 @@ impl Ledger {
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
     pub fn loan_findings(&self) -> LedgerResult<Vec<fen_book::loan::findings::LoanFinding>> {
         let mut findings = Vec::new();
-        for first in (0..u32::MAX).step_by(audit::LIVES as usize) {
+        for first in (0..u32::MAX).step_by(audit::AUDIT_BATCH_LOANS as usize) {
             let review = move |book: &fen_book::Book| {
                 let is_left = usize::try_from(first).is_ok_and(|first| first < book.loans().len());
-                is_left.then(|| book.loans().findings(book.accounts(), first, audit::LIVES))
+                is_left.then(|| book.loans().findings(book.accounts(), first, audit::AUDIT_BATCH_LOANS))
             };
             let batch = match &self.backend {
                 Backend::Memory(memory) => review(&lock_and_expire(memory)?.book),

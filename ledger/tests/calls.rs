@@ -62,7 +62,7 @@ fn async_api_offers_the_same_calls() {
     block_on(async {
         ledger.create_accounts(&[account(1), account(2)]).await.unwrap().all_created().unwrap();
         ledger.create_transfers(&[payment(7)]).await.unwrap().all_created().unwrap();
-        let found = ledger.ask(|ledger| ledger.lookup_accounts(&[AccountId::new(2)])).await.unwrap();
+        let found = ledger.spawn_query(|ledger| ledger.lookup_accounts(&[AccountId::new(2)])).await.unwrap();
         assert_eq!(found[0].unwrap().credits_posted, Amount::new(1));
     });
 }
@@ -70,7 +70,7 @@ fn async_api_offers_the_same_calls() {
 #[test]
 fn queries_share_a_bounded_thread_pool() {
     let ledger = AsyncLedger::new(Ledger::in_memory(Timestamp::new(1)));
-    let futures: Vec<_> = (0..200).map(|_| ledger.ask(|_| Ok(thread::current().id()))).collect();
+    let futures: Vec<_> = (0..200).map(|_| ledger.spawn_query(|_| Ok(thread::current().id()))).collect();
     let threads: HashSet<_> = futures.into_iter().map(|future| block_on(future).unwrap()).collect();
     assert!((1..=8).contains(&threads.len()), "{} threads", threads.len());
     assert!(!threads.contains(&thread::current().id()));
@@ -87,7 +87,8 @@ fn query_panic_affects_only_its_caller() {
     assert_reported(ledger.look(|_| -> u8 { panic!("no such row") }).unwrap_err());
     for _ in 0..20 {
         assert_reported(
-            block_on(ledger.ask(|_| -> Result<u8, LedgerError> { panic!("no such {}", "row") })).unwrap_err(),
+            block_on(ledger.spawn_query(|_| -> Result<u8, LedgerError> { panic!("no such {}", "row") }))
+                .unwrap_err(),
         );
     }
     ledger.create_accounts(&[account(1), account(2)]).unwrap().all_created().unwrap();
@@ -137,8 +138,8 @@ fn holds_are_returned_with_the_account() {
 fn errors_indicate_whether_to_retry() {
     let ledger = Ledger::in_memory(Timestamp::new(1));
     let too_many = ledger.create_accounts(&vec![account(1); 10_000]).unwrap_err();
-    assert_eq!((too_many.remedy(), too_many.is_worth_trying_again()), (Remedy::SendLess, false));
-    assert!(LedgerError::DiskFull(Arc::from("/")).is_worth_trying_again());
+    assert_eq!((too_many.remedy(), too_many.is_retryable()), (Remedy::SendLess, false));
+    assert!(LedgerError::DiskFull(Arc::from("/")).is_retryable());
 }
 
 #[test]
@@ -169,7 +170,7 @@ fn typed_lending_methods_report_retries_and_rejections() {
         assert_eq!(officer.disburse(request(1).on(day("2026-03-02")), new_loan).unwrap().status, status);
         assert_eq!(ledger.close_day(day("2026-04-01")).unwrap(), day("2026-04-02"));
     }
-    assert_eq!(ledger.asked_by(&[TransferId::new(1)]).unwrap(), [Some("person/li".to_owned())]);
+    assert_eq!(ledger.requested_by(&[TransferId::new(1)]).unwrap(), [Some("person/li".to_owned())]);
     ledger.charge(request(2), ChargeKind::Fee, Amount::new(300), day("2026-04-02")).unwrap();
     ledger.waive_charge(request(3), TransferId::new(2)).unwrap();
     ledger.repay_due(request(4)).unwrap();

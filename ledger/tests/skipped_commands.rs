@@ -71,16 +71,16 @@ fn failing_command_is_skipped_without_affecting_others() {
     assert!(reason.contains("a planted failure"), "{reason}");
     assert!([before, after, last].iter().all(Result::is_ok), "all other commands succeed");
     assert_eq!(paid(&ledger), 4);
-    let listed = ledger.passed_over();
+    let listed = ledger.skipped_commands();
     assert_eq!(ops(&listed), ["create_transfers"]);
 
     // A resent command never reaches the log and causes no interruption.
     assert!(matches!(ledger.create_transfers(&[transfer(FAILING_ID)]), Err(LedgerError::Unreadable(_))));
-    assert_eq!(ledger.passed_over(), listed);
+    assert_eq!(ledger.skipped_commands(), listed);
     let digest = ledger.digest().unwrap();
     drop(ledger);
     let ledger = open(&disk);
-    assert_eq!((ledger.passed_over(), ledger.digest().unwrap()), (listed, digest));
+    assert_eq!((ledger.skipped_commands(), ledger.digest().unwrap()), (listed, digest));
     assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new());
     assert_eq!(ledger.create_transfers(&[transfer(5)]).unwrap()[0].status, CreateTransferStatus::Created);
 }
@@ -96,7 +96,7 @@ fn unlisted_failure_is_detected_during_replay() {
     drop(ledger);
     plant(FAILING_ID);
     let ledger = open(&disk);
-    assert_eq!(ops(&ledger.passed_over()), ["create_transfers"]);
+    assert_eq!(ops(&ledger.skipped_commands()), ["create_transfers"]);
     assert_eq!(paid(&ledger), 1);
     drop(ledger);
     assert_eq!(paid(&open(&disk)), 1);
@@ -175,8 +175,8 @@ fn day_end_quarantines_only_the_failing_loan() {
         }
     };
     assert_eq!((closed.outcome.status, closed.business_date), (LoanStatus::Created, date("2026-02-11")));
-    let [listed] = &ledger.passed_over()[..] else { panic!("expected exactly one quarantined loan") };
-    assert_eq!((listed.op.as_str(), listed.set_aside.map(|(_, id)| id)), ("day_end", Some(FAILING_ID)));
+    let [listed] = &ledger.skipped_commands()[..] else { panic!("expected exactly one quarantined loan") };
+    assert_eq!((listed.op.as_str(), listed.quarantined.map(|(_, id)| id)), ("day_end", Some(FAILING_ID)));
     // The other loans were billed on 1 February.
     let digest = ledger.digest().unwrap();
     drop(ledger);

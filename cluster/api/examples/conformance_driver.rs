@@ -88,7 +88,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Err("usage: conformance_driver ADDRESSES TIMEOUT_MS CERTIFICATES".into());
     };
     let security =
-        (certificates != "-").then(|| ClientSecurity::in_folder(Path::new(certificates), "nodes.fen"));
+        (certificates != "-").then(|| ClientSecurity::from_directory(Path::new(certificates), "nodes.fen"));
     let options = ClientOptions {
         patience: Duration::from_millis(timeout_ms.parse()?),
         security: security.transpose()?,

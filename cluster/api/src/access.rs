@@ -19,7 +19,7 @@ impl Client {
 
     /// Returns the requester and approver of each transfer, as recorded in history. An entry is empty if no
     /// principal was named, and `None` if it was not recorded.
-    pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
+    pub async fn requested_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
         self.requesters("asked_by", ids.iter().map(ToString::to_string).collect()).await
     }
 

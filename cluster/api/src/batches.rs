@@ -216,7 +216,7 @@ impl Client {
     }
 
     /// Lists standing instructions.
-    pub async fn standing(&self, which: Which) -> Result<Instructions, ClientError> {
+    pub async fn standing_instructions(&self, which: Which) -> Result<Instructions, ClientError> {
         let mut all = Instructions::default();
         loop {
             let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();

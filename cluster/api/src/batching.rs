@@ -196,7 +196,7 @@ async fn run_batcher(client: impl BatchSender) {
         let mut calls = {
             let mut queue = batcher.queue();
             let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected));
-            queue.batching_delay.sets_out(calls.len(), expected);
+            queue.batching_delay.record_sent(calls.len(), expected);
             if calls.is_empty() {
                 queue.has_dispatcher = false;
                 return;

@@ -34,7 +34,7 @@ impl BatchingDelay {
     }
 
     /// Records that a batch of `count` commands was sent when `expected` were anticipated.
-    pub fn sets_out(&mut self, count: usize, expected: usize) {
+    pub fn record_sent(&mut self, count: usize, expected: usize) {
         self.last_batch_size = count;
         if count < expected {
             self.misses = (self.misses + 1).min(MISSES_MAX);
@@ -53,17 +53,17 @@ mod tests {
     fn waits_for_returning_clients_and_backs_off_otherwise() {
         let mut batching_delay = BatchingDelay::default();
         assert_eq!(batching_delay.expected(0), 0, "no batch has been sent yet");
-        batching_delay.sets_out(20, 0);
+        batching_delay.record_sent(20, 0);
         assert_eq!(batching_delay.expected(12), 32);
-        batching_delay.sets_out(32, 32);
+        batching_delay.record_sent(32, 32);
         assert_eq!(batching_delay.expected(0), 32);
         let mut waits = 0;
         for _round in 0..2_000 {
             // Two clients send occasionally, and never the same two.
-            batching_delay.sets_out(2, 0);
+            batching_delay.record_sent(2, 0);
             let expected = batching_delay.expected(1);
             waits += u32::from(expected > 0);
-            batching_delay.sets_out(2, expected);
+            batching_delay.record_sent(2, expected);
         }
         assert!(waits < 15, "{waits} unnecessary waits");
     }

@@ -102,11 +102,11 @@ struct Shared {
 impl Client {
     /// Creates a client for these nodes (each as host and port). Connects on first use.
     pub fn new(addresses: &[String], options: ClientOptions) -> Result<Self, ClientError> {
-        Self::bearing(None, addresses, options)
+        Self::with_token(None, addresses, options)
     }
 
     /// Creates a client that sends a bearer token with each call. A client certificate is then optional.
-    pub fn bearing(
+    pub fn with_token(
         token: Option<Token>,
         addresses: &[String],
         options: ClientOptions,
@@ -146,7 +146,7 @@ impl Client {
     ///
     /// # Errors
     /// Returns an error if the text contains a line break or another control character.
-    pub fn giving_reason(mut self, reason: &str) -> Result<Self, ClientError> {
+    pub fn with_reason(mut self, reason: &str) -> Result<Self, ClientError> {
         let reason = HeaderValue::from_bytes(reason.as_bytes())
             .map_err(|_| ClientError::Setup("the reason must be a single line of text".to_owned()))?;
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
@@ -168,7 +168,7 @@ impl Client {
     /// Sets a shorter timeout for the case that no node is reachable at all. Once a node has responded, the
     /// full timeout applies. Must be called before the client is cloned.
     #[must_use]
-    pub fn reaching_somebody_within(mut self, timeout: Duration) -> Self {
+    pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.first_response = FirstContact::within(timeout);
         }
@@ -178,7 +178,7 @@ impl Client {
     /// Sets a callback that receives the maximum age of a stale response, such as one from a standby site.
     /// Must be called before the client is cloned.
     #[must_use]
-    pub fn telling_age(mut self, on_stale_response: fn(Duration)) -> Self {
+    pub fn with_stale_callback(mut self, on_stale_response: fn(Duration)) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.on_stale_response = Some(on_stale_response);
         }

@@ -43,7 +43,7 @@ pub fn has_stopped(group: u32) -> String {
 }
 
 /// Returns a node's message about its stopped replica of a group, if any.
-pub fn stop_of(health: &wire::HealthReply, group: u32) -> Option<&String> {
+pub fn stop_reason(health: &wire::HealthReply, group: u32) -> Option<&String> {
     health.refusals.iter().find(|entry| compat_0_2_0_3::is_stopped_replica(entry, group))
 }
 
@@ -139,7 +139,7 @@ impl ClusterStatus {
         lost.extend(
             self.healths
                 .iter()
-                .filter(|health| stop_of(health, group.group).is_some())
+                .filter(|health| stop_reason(health, group.group).is_some())
                 .map(|health| health.node),
         );
         group.voters.iter().filter(|node| lost.contains(node)).count()
@@ -181,6 +181,9 @@ impl ClusterStatus {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{ClusterStatus as Standing, NodeStatusResponse as StatusAnswer};
+
+#[doc(hidden)]
+pub use self::stop_reason as stop_of;
 
 #[cfg(test)]
 mod tests {
@@ -231,7 +234,7 @@ mod tests {
         };
         let status_with = |known: &[u64]| {
             let others = [2, 3, 4].map(|node| (node, Ok((response(node, known), None))));
-            ClusterStatus::of(response(1, &[1, 2, 3, 4]), others.to_vec()).troubles()
+            ClusterStatus::of(response(1, &[1, 2, 3, 4]), others.to_vec()).problems()
         };
         assert_eq!(status_with(&[1, 2, 3, 4]), []);
         assert!(status_with(&[2, 3, 4])[0].what.starts_with("node 1 has left the cluster"));

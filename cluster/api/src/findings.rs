@@ -5,7 +5,8 @@
 //! `replica_stopped;node=3;shard=1`. An entry without an item is decoded as those releases encode it.
 
 use crate::{compat_0_2_0_3, wire};
-use tonic::Response;
+use tonic::metadata::MetadataMap;
+use tonic::{Response, Status};
 
 /// The metadata key under which a node lists the codes of a reply's entries.
 pub const FINDINGS_KEY: &str = "fen-findings";
@@ -35,11 +36,13 @@ pub enum FindingCode {
     RegistryInconsistent,
     /// Cross-shard transfers are booked on only one side.
     ClearingUnbalanced,
+    /// A node that a membership change involves did not respond, so the change was rejected.
+    NodeUnresponsive,
     /// The node sent no code, or one that this release does not know.
     Other,
 }
 
-const NAMES: [(FindingCode, &str); 9] = [
+const NAMES: [(FindingCode, &str); 10] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
     (FindingCode::PeerRejected, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
@@ -49,6 +52,7 @@ const NAMES: [(FindingCode, &str); 9] = [
     (FindingCode::LedgerInconsistent, "ledger_inconsistent"),
     (FindingCode::RegistryInconsistent, "registry_inconsistent"),
     (FindingCode::ClearingUnbalanced, "clearing_unbalanced"),
+    (FindingCode::NodeUnresponsive, "node_unresponsive"),
 ];
 
 impl FindingCode {
@@ -116,22 +120,45 @@ impl Finding {
     }
 }
 
-/// Builds the response for a reply whose entries are the messages of `findings`.
-pub fn response<T>(reply: T, findings: &[Finding]) -> Response<T> {
-    let mut response = Response::new(reply);
+fn write_items(metadata: &mut MetadataMap, findings: &[Finding]) {
     let items: Vec<String> = findings.iter().take(ITEMS_MAX).map(Finding::item).collect();
     if !items.is_empty()
         && let Ok(value) = items.join(",").parse()
     {
-        response.metadata_mut().insert(FINDINGS_KEY, value);
+        metadata.insert(FINDINGS_KEY, value);
     }
+}
+
+fn read_items(metadata: &MetadataMap) -> Option<&str> {
+    metadata.get(FINDINGS_KEY).and_then(|value| value.to_str().ok())
+}
+
+/// Builds the response for a reply whose entries are the messages of `findings`.
+pub fn response<T>(reply: T, findings: &[Finding]) -> Response<T> {
+    let mut response = Response::new(reply);
+    write_items(response.metadata_mut(), findings);
     response
+}
+
+/// Adds to an error status the finding that caused it.
+pub fn with_cause(mut status: Status, cause: &Finding) -> Status {
+    write_items(status.metadata_mut(), std::slice::from_ref(cause));
+    status
+}
+
+/// Returns the finding that caused an error status, if the node sent one.
+pub fn cause_of(status: &Status) -> Option<Finding> {
+    read_items(status.metadata()).map(|item| Finding::from_item(item, status.message()))
+}
+
+/// Returns the findings in the response to a verification.
+pub fn of_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
+    of_verification(response.get_ref(), read_items(response.metadata()).unwrap_or_default())
 }
 
 /// Moves the items from a response's metadata next to its reply.
 pub(crate) fn with_items<T>(response: Response<T>) -> Response<(T, String)> {
-    let items = response.metadata().get(FINDINGS_KEY).and_then(|value| value.to_str().ok());
-    let items = items.unwrap_or_default().to_owned();
+    let items = read_items(response.metadata()).unwrap_or_default().to_owned();
     response.map(|reply| (reply, items))
 }
 
@@ -182,6 +209,14 @@ pub(crate) fn of_verification(reply: &wire::VerifyReply, items: &str) -> Vec<Fin
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cause_of_an_error_does_not_depend_on_the_message() {
+        let cause = Finding::new(FindingCode::NodeUnresponsive, "any wording".to_owned()).on_node(4);
+        let status = Status::invalid_argument("any wording");
+        assert_eq!(cause_of(&status), None);
+        assert_eq!(cause_of(&with_cause(status, &cause)), Some(cause));
+    }
 
     #[test]
     fn codes_and_fields_do_not_depend_on_the_message() {

@@ -30,6 +30,7 @@ pub mod problems;
 pub mod proofs;
 mod rebalance;
 pub mod records;
+mod released;
 pub mod replies;
 pub mod report;
 pub mod reports;

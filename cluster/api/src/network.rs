@@ -178,7 +178,7 @@ impl Network {
             Query::AskedBy { ids } => {
                 Answer::AskedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
-                    async move { client.asked_by(&ids).await }
+                    async move { client.requested_by(&ids).await }
                 })?)
             }
             Query::OpenedBy { ids } => {
@@ -208,7 +208,9 @@ impl Network {
             Query::BeginOfDay { .. } => Answer::BeginOfDay(None),
             Query::Digest {} => Answer::Digest(None),
             Query::Batches { message_id } => Answer::Batches(self.batches(&message_id.unwrap_or_default())?),
-            Query::Standing { which } => Answer::Standing(self.block_on(client.standing(which))?),
+            Query::Standing { which } => {
+                Answer::Standing(self.block_on(client.standing_instructions(which))?)
+            }
             Query::Export { asked: request, after } => {
                 Answer::Export(self.export_page(&request, &after.unwrap_or_default())?)
             }

@@ -63,13 +63,13 @@ impl ClusterStatus {
     }
 
     /// Like [`Self::diagnoses`], without the codes.
-    pub fn troubles(&self) -> Vec<Problem> {
+    pub fn problems(&self) -> Vec<Problem> {
         self.diagnoses().into_iter().map(|diagnosis| diagnosis.problem).collect()
     }
 
     /// Returns whether the cluster is initialised and has no problems.
-    pub fn is_well(&self) -> bool {
-        self.troubles().is_empty() && !self.reply.nodes.is_empty()
+    pub fn is_healthy(&self) -> bool {
+        self.problems().is_empty() && !self.reply.nodes.is_empty()
     }
 }
 
@@ -414,7 +414,7 @@ mod tests {
             healths: healths.to_vec(),
             ..ClusterStatus::default()
         };
-        status.troubles().into_iter().map(|problem| problem.what).collect()
+        status.problems().into_iter().map(|problem| problem.what).collect()
     }
 
     #[test]

@@ -20,7 +20,7 @@ impl ClientSecurity {
     ///
     /// # Errors
     /// Returns an error naming the file that cannot be read and the cause.
-    pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
+    pub fn from_directory(directory: &Path, server_name: &str) -> Result<Self, String> {
         let read_file = |name: &str| {
             let path = directory.join(name);
             std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))

@@ -15,7 +15,7 @@ pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 
 impl Client {
     /// Stores a chunk on every node. The response lists each node that failed, with the reason.
-    pub async fn keep_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
+    pub async fn store_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
         call!(self.call, batches.keep_texts(*chunk)).await
     }
 
@@ -79,7 +79,7 @@ impl TextNodes for BlockingTextNodes {
         );
         let TextsChunk { key, has_loans, offset, content, size } = chunk;
         let chunk = wire::TextsPiece { key: halves(key), has_loans, offset, content, size };
-        Ok(self.runtime.block_on(crate::with_code(self.client.keep_texts(&chunk)))?.missing)
+        Ok(self.runtime.block_on(crate::with_code(self.client.store_texts(&chunk)))?.missing)
     }
 
     fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {

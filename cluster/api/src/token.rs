@@ -114,10 +114,10 @@ impl ClientSecurity {
     /// certificate and key are also loaded if present.
     ///
     /// # Errors
-    /// See [`ClientSecurity::in_folder`].
+    /// See [`ClientSecurity::from_directory`].
     pub fn for_token(directory: &Path, server_name: &str) -> Result<Self, String> {
         if directory.join("client.pem").exists() {
-            return Self::in_folder(directory, server_name);
+            return Self::from_directory(directory, server_name);
         }
         let path = directory.join("authority.pem");
         let ca_certificate =

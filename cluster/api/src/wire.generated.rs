@@ -5846,17 +5846,26 @@ pub mod cluster_server {
         async fn cancel_split(
             &self,
             request: tonic::Request<super::CancelSplitRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+            drop(request);
+            Err(tonic::Status::unimplemented("not implemented by this server"))
+        }
         /// Runs, pauses or resumes the balancer.
         async fn rebalance(
             &self,
             request: tonic::Request<super::RebalanceRequest>,
-        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ChangeReply>, tonic::Status> {
+            drop(request);
+            Err(tonic::Status::unimplemented("not implemented by this server"))
+        }
         /// Returns the placement of replicas and leaders, and the moves that would balance it.
         async fn get_rebalance_plan(
             &self,
             request: tonic::Request<super::RebalancePlanRequest>,
-        ) -> std::result::Result<tonic::Response<super::RebalancePlan>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::RebalancePlan>, tonic::Status> {
+            drop(request);
+            Err(tonic::Status::unimplemented("not implemented by this server"))
+        }
         /// Returns the remaining steps. There are none once the cluster has reached its desired state.
         async fn get_plan(
             &self,

@@ -82,7 +82,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let body = response.body.into_bytes();
     if response.kind == Kind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
-        return Err(peer_versions.parse_rejection((hello.from, hello.to), decode_rejection(&reason)));
+        return Err(peer_versions.parse_rejection((hello.from, hello.to), &decode_rejection(&reason)));
     }
     let reply = Hello::decode(&body)?;
     let protocol = peer_versions.negotiate(reply.release)?;

@@ -47,14 +47,26 @@ impl Incarnation {
     }
 }
 
+/// The wording of [`data_dir_mismatch_message`].
+pub(crate) const DATA_DIR_MISMATCH: &str = "has a different data directory than before, so its recorded votes \
+    are lost. Start it with the original one, or replace it with a new node";
+
 /// Returns the rejection message for a node that has lost its disk.
 pub fn data_dir_mismatch_message(node: NodeId) -> String {
-    format!(
-        "{node} has a different data directory than before, so its recorded votes are lost. Start it \
-         with the original one, or replace it with a new node: fen cluster replace-node \
-         --lost {}",
-        node.0
-    )
+    format!("{node} {DATA_DIR_MISMATCH}: fen cluster replace-node --lost {}", node.0)
+}
+
+/// The reason why a node rejects a peer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PeerRejection {
+    /// The peer was replaced or removed.
+    Removed,
+    /// The peer has a different data directory than before.
+    DifferentDataDirectory,
+    /// Another instance with the same node id is running.
+    Duplicate,
+    /// The peer runs on an outdated copy of its disk.
+    StaleDisk,
 }
 
 /// The cluster directory's records of its nodes, keyed by node id.
@@ -82,7 +94,7 @@ pub(crate) struct KnownPeers {
     /// The last connection error for each peer, and the reason if it was a rejection of this node.
     errors: BTreeMap<u64, (Option<String>, String)>,
     /// Callers that failed the identity check, with the reason and the time of their last attempt.
-    rejected: BTreeMap<u64, (String, Instant)>,
+    rejected: BTreeMap<u64, (PeerRejection, String, Instant)>,
     /// Peers running on an outdated copy of their disk, with the evidence. An entry stays until the peer
     /// returns with its newest disk or is replaced.
     stale: BTreeMap<u64, String>,
@@ -137,13 +149,15 @@ impl KnownPeers {
         self.errors.iter().filter_map(|(node, (rejection, _))| Some((*node, rejection.clone()?))).collect()
     }
 
-    /// Returns the recently rejected peers with the reasons.
-    pub(crate) fn rejected(&self) -> Vec<(u64, String)> {
-        let recent = self.rejected.iter().filter(|(_, (_, at))| at.elapsed() < REJECTION_TTL);
+    /// Returns the recently rejected peers, each with the cause and its message.
+    pub(crate) fn rejected(&self) -> Vec<(u64, PeerRejection, String)> {
+        let recent = self.rejected.iter().filter(|(_, (_, _, at))| at.elapsed() < REJECTION_TTL);
         // For a peer with a stale disk, report only that.
         let recent = recent.filter(|(node, _)| !self.stale.contains_key(node));
-        let recent = recent.map(|(node, (reason, _))| (*node, reason.clone()));
-        recent.chain(self.stale.iter().map(|(node, reason)| (*node, reason.clone()))).collect()
+        let recent = recent.map(|(node, (cause, message, _))| (*node, *cause, message.clone()));
+        let stale =
+            self.stale.iter().map(|(node, message)| (*node, PeerRejection::StaleDisk, message.clone()));
+        recent.chain(stale).collect()
     }
 
     /// Records that a peer runs on an outdated copy of its disk.
@@ -160,19 +174,21 @@ impl KnownPeers {
 
     /// Admits the caller as `node`, or returns the rejection reason.
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
-        let admitted = self.check(node, incarnation);
-        if let Err(error) = &admitted {
-            self.rejected.insert(node.0, (error.reason(), Instant::now()));
-        }
-        admitted
+        self.check(node, incarnation).map_err(|(cause, message)| {
+            self.rejected.insert(node.0, (cause, message.clone(), Instant::now()));
+            NetError::Rejected(message)
+        })
     }
 
-    fn check(&self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
+    fn check(&self, node: NodeId, incarnation: Incarnation) -> Result<(), (PeerRejection, String)> {
         if self.removed.contains(&node.0) {
-            return Err(NetError::Rejected(format!(
-                "{node} was replaced or removed, and node ids are never reused: give it a new id and \
+            return Err((
+                PeerRejection::Removed,
+                format!(
+                    "{node} was replaced or removed, and node ids are never reused: give it a new id and \
                  an empty data directory, then run fen cluster add-node"
-            )));
+                ),
+            ));
         }
         let data_dir_id = self
             .data_dir_ids
@@ -180,7 +196,7 @@ impl KnownPeers {
             .copied()
             .filter(|data_dir_id| *data_dir_id != 0 && incarnation.data_dir_id != 0);
         if data_dir_id.is_some_and(|data_dir_id| data_dir_id != incarnation.data_dir_id) {
-            return Err(NetError::Rejected(data_dir_mismatch_message(node)));
+            return Err((PeerRejection::DifferentDataDirectory, data_dir_mismatch_message(node)));
         }
         let observed = self
             .observed
@@ -189,10 +205,13 @@ impl KnownPeers {
         if incarnation.start_id != 0
             && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id)
         {
-            return Err(NetError::Rejected(format!(
-                "another {node} is running at its address: this instance runs on a copy of its data \
+            return Err((
+                PeerRejection::Duplicate,
+                format!(
+                    "another {node} is running at its address: this instance runs on a copy of its data \
                  directory. Stop it"
-            )));
+                ),
+            ));
         }
         Ok(())
     }
@@ -211,15 +230,15 @@ mod tests {
             known
                 .check(NodeId(node), Incarnation { data_dir_id, start_id })
                 .err()
-                .map(|error| error.to_string())
+                .map(|(cause, _message)| cause)
         };
         assert_eq!(rejected(&known, 2, 22, 5), None);
         assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");
-        assert!(rejected(&known, 2, 23, 5).unwrap().contains("a different data directory"));
-        assert!(rejected(&known, 3, 33, 5).unwrap().contains("was replaced or removed"));
+        assert_eq!(rejected(&known, 2, 23, 5), Some(PeerRejection::DifferentDataDirectory));
+        assert_eq!(rejected(&known, 3, 33, 5), Some(PeerRejection::Removed));
         assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");
         known.observe(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
-        assert!(rejected(&known, 2, 22, 6).unwrap().contains("on a copy"));
+        assert_eq!(rejected(&known, 2, 22, 6), Some(PeerRejection::Duplicate));
         assert_eq!(rejected(&known, 2, 22, 5), None);
         tokio::time::advance(OBSERVATION_TTL).await;
         assert_eq!(rejected(&known, 2, 22, 6), None, "the node was restarted");

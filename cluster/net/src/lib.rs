@@ -44,7 +44,7 @@ pub use frame::{Frame, FrameBody, HEADER_BYTES, Kind, StreamKind};
 pub use frame::{framed, frames};
 pub use hello::Hello;
 pub use ids::{ClusterId, NodeId};
-pub use known_peers::{Incarnation, Peers, data_dir_mismatch_message};
+pub use known_peers::{Incarnation, PeerRejection, Peers, data_dir_mismatch_message};
 pub use links::{CallSender, Link, LinkCall, Links};
 pub use listener::{Listener, ListenerHandle, Outbox, Session, SessionFactory};
 pub use log_limiter::LogRateLimiter;

@@ -28,7 +28,7 @@
 //! add a named rule there, check it where the old and new behaviour diverge, and propose nothing
 //! that the active version does not support.
 
-use crate::known_peers::{Incarnation, KnownPeers, Peers};
+use crate::known_peers::{Incarnation, KnownPeers, PeerRejection, Peers};
 use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -204,8 +204,8 @@ impl PeerVersions {
         self.peers().last_error(peer)
     }
 
-    /// Returns the callers that recently failed the node identity check, with the reasons.
-    pub fn rejected_callers(&self) -> Vec<(u64, String)> {
+    /// Returns the callers that recently failed the node identity check, each with the cause and its message.
+    pub fn rejected_callers(&self) -> Vec<(u64, PeerRejection, String)> {
         self.peers().rejected()
     }
 

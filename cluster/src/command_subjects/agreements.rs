@@ -34,7 +34,7 @@ pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
 /// supply it, because the debtor may be omitted and the others may be on another shard.
 pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFacts) -> u32 {
     let account_ledger = facts.ledger_of(order.account_id).get();
-    let assignment = order.act.receivable().and_then(|receivable| receivable.act.passing());
+    let assignment = order.act.receivable().and_then(|receivable| receivable.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     let of_product = product_of_agreement(&order.act).map(|id| facts.ledger_of_product(id));
     let ledgers = holders.map(|account| facts.ledger_of(account).get()).chain(of_product);

@@ -1,7 +1,7 @@
 //! Finds reversals that take held funds. The ledger lets a reversal override a hold, so it has the effect of
 //! releasing that hold.
 
-use fen_book::reversal::takes_back;
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Amount, Transfer};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ pub(super) fn taken_by_transfers<I: Iterator<Item = Transfer>>(
     transfers: impl Fn() -> I,
     unheld_funds: impl Fn(AccountId) -> Option<u128>,
 ) -> Option<AccountId> {
-    let reversals = transfers().filter(|transfer| takes_back(transfer).is_some());
+    let reversals = transfers().filter(|transfer| reversed_payment_id(transfer).is_some());
     let accounts: BTreeSet<AccountId> = reversals.map(|reversal| reversal.debit_account_id).collect();
     if accounts.is_empty() {
         return None;

@@ -54,7 +54,7 @@ impl DirectoryChange {
 /// Finds a standing instruction by name. It scans from the name's prefix, which covers few entries.
 pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a Instruction> {
     let (last, _) = name.char_indices().next_back()?;
-    let following = registry.standing().after(&name[..last], Which::All);
+    let following = registry.standing_instructions().after(&name[..last], Which::All);
     following.take_while(|candidate| *candidate.name <= *name).find(|candidate| candidate.name == name)
 }
 

@@ -66,7 +66,7 @@ impl Submitter<'_> {
     /// Returns the submitter's active instructions.
     fn instructions(&self, ledger: LedgerCode) -> Vec<&Instruction> {
         let yesterday = BusinessDate::new(self.today.get().saturating_sub(1));
-        let all = self.registry.standing().after("", Which::All);
+        let all = self.registry.standing_instructions().after("", Which::All);
         all.filter(|candidate| candidate.ledger == ledger && self.person.matches_name(&candidate.given_by))
             .filter(|candidate| candidate.next_after(yesterday).is_some())
             .collect()
@@ -133,7 +133,7 @@ impl Directory {
             }
             // The registry handles incomplete and already known instructions.
             BatchOrder::Instruct(candidate)
-                if candidate.fault(&candidate.name).is_none()
+                if candidate.violated_invariant(&candidate.name).is_none()
                     && instruction(registry, &candidate.name).is_none() =>
             {
                 if needs_approval(

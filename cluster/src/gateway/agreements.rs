@@ -8,7 +8,7 @@ use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::ShardQuery;
 use crate::shard::kind;
 use crate::shard::new_ids::{
     IdKind, confirmed_receivable, created_by_agreement, created_by_decided_loan, recorded_decision,
@@ -75,7 +75,7 @@ impl Gateway {
         product: &DepositProduct,
         call: &Call,
     ) -> Result<wire::Result, ServeError> {
-        let required = if product.terms.has_later_fields() {
+        let required = if product.terms.has_extended_fields() {
             Behaviour::since(Behaviour::supports_extended_deposit_terms)
         } else {
             Behaviour::THIRD
@@ -173,7 +173,7 @@ impl Gateway {
         operations: Vec<AgreementOrder>,
         call: &Call,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        if operations.iter().any(|operation| operation.act.is_the_banks()) {
+        if operations.iter().any(|operation| operation.act.is_bank_wide()) {
             return self.apply_on_all_shards(directory, &operations, call).await;
         }
         let mut rejections = self.rejections_by_parties(directory, &operations, call).await?;
@@ -302,7 +302,7 @@ impl Gateway {
             }
             return Ok(rejections);
         }
-        let query = ShardQuestion::Report(wire::Command { json: Report::Decisions(ids).line() });
+        let query = ShardQuery::Report(wire::Command { json: Report::Decisions(ids).line() });
         let found = self.query_all_as::<wire::LoanDocuments>(&query, &call.leaders_only()).await?;
         for (index, position) in indexes.into_iter().enumerate() {
             let has_decision =

@@ -4,7 +4,7 @@ use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::node::router::gather::{IsCertain, Responses, ShardRead, all_parts};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, wire};
@@ -25,7 +25,7 @@ impl Gateway {
     pub(super) async fn read_shard(
         &self,
         group: GroupId,
-        query: &ShardQuestion,
+        query: &ShardQuery,
         call: &Call,
     ) -> Result<Bytes, ServeError> {
         if !call.allows_replica_reads && query.holds_up() {
@@ -44,7 +44,7 @@ impl Gateway {
     fn reads_of<'a>(
         &'a self,
         shards: &[GroupId],
-        query: &'a ShardQuestion,
+        query: &'a ShardQuery,
         call: &'a Call,
     ) -> Vec<ShardRead<'a>> {
         let read =
@@ -56,7 +56,7 @@ impl Gateway {
     pub(super) async fn query_shards(
         &self,
         shards: Vec<GroupId>,
-        query: &ShardQuestion,
+        query: &ShardQuery,
         call: &Call,
     ) -> Result<Responses, ServeError> {
         let (shards, reads): (Vec<GroupId>, Vec<_>) = self.reads_of(&shards, query, call).into_iter().unzip();
@@ -67,7 +67,7 @@ impl Gateway {
     /// Sends the same query to all shards concurrently.
     pub(super) fn query_all<'a>(
         &'a self,
-        query: &'a ShardQuestion,
+        query: &'a ShardQuery,
         call: &'a Call,
     ) -> BoxFuture<'a, Result<Responses, ServeError>> {
         Box::pin(async move { self.query_shards(self.home_shards(u128::MAX)?, query, call).await })
@@ -76,7 +76,7 @@ impl Gateway {
     /// Queries all shards, but omits unresponsive ones if the other responses make the result certain.
     pub(super) async fn query_until_certain(
         &self,
-        query: &ShardQuestion,
+        query: &ShardQuery,
         is_certain: IsCertain<'_>,
         call: &Call,
     ) -> Result<Responses, ServeError> {
@@ -88,7 +88,7 @@ impl Gateway {
     /// details that must not block the view of an account on a healthy shard.
     pub(super) fn query_reachable<'a>(
         &'a self,
-        query: &'a ShardQuestion,
+        query: &'a ShardQuery,
         call: &'a Call,
     ) -> BoxFuture<'a, Result<Responses, ServeError>> {
         Box::pin(async move {
@@ -111,7 +111,7 @@ impl Gateway {
     /// Sends a query to all shards and decodes each response as `M`.
     pub(super) async fn query_all_as<M: Message + Default>(
         &self,
-        query: &ShardQuestion,
+        query: &ShardQuery,
         call: &Call,
     ) -> Result<Vec<(GroupId, M)>, ServeError> {
         let responses = self.query_all(query, call).await?.into_iter();
@@ -150,7 +150,7 @@ impl Gateway {
     async fn query_home_shards<M: Message + Default>(
         &self,
         ids: &wire::Ids,
-        make_query: impl Fn(wire::Ids) -> ShardQuestion,
+        make_query: impl Fn(wire::Ids) -> ShardQuery,
         call: &Call,
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
         let make_query = &make_query;
@@ -171,7 +171,7 @@ impl Gateway {
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
         let parts = match self.accounts_at_cut(ids, call).await? {
             Some(parts) => parts,
-            None => self.query_home_shards::<wire::Accounts>(ids, ShardQuestion::Accounts, call).await?,
+            None => self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?,
         };
         for (indexes, part) in parts {
             if part.found.len() != indexes.len() {
@@ -202,7 +202,7 @@ impl Gateway {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::Position::default(); ids.ids.len()];
         for (indexes, part) in
-            self.query_home_shards::<wire::Positions>(ids, ShardQuestion::Positions, call).await?
+            self.query_home_shards::<wire::Positions>(ids, ShardQuery::Positions, call).await?
         {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
@@ -258,7 +258,7 @@ impl Gateway {
         if !needs_payers {
             return Ok(());
         }
-        let query = ShardQuestion::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
+        let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
         for (_group, response) in self.query_reachable(&query, call).await? {
             let part: wire::Positions =
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
@@ -290,7 +290,7 @@ impl Gateway {
             return Ok(true);
         }
         let ids = wire::Ids { ids: position.pendings.iter().filter_map(|pending| pending.id).collect() };
-        let response = self.read_shard(shards[0], &ShardQuestion::Transfers(ids), call).await?;
+        let response = self.read_shard(shards[0], &ShardQuery::Transfers(ids), call).await?;
         let reservations: wire::Transfers =
             peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
         let is_leg =
@@ -337,11 +337,11 @@ impl Gateway {
             let (id, bank) = (TransferId::new(records::wide(Some(*id))), AccountId::new(u128::MAX - 1));
             let transfer =
                 Transfer { id, debit_account_id: bank, credit_account_id: bank, ..Transfer::default() };
-            home::keeper(&transfer).and_then(|slot| directory.shard_of(slot))
+            home::owning_slot(&transfer).and_then(|slot| directory.shard_of(slot))
         };
         let shards: Option<BTreeSet<GroupId>> =
             if call.wants_internal { ids.ids.iter().map(internal_shard).collect() } else { None };
-        let query = ShardQuestion::Transfers(ids);
+        let query = ShardQuery::Transfers(ids);
         let responses = match shards {
             Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,
             None => self.query_until_certain(&query, &has_all_transfers, call).await?,
@@ -373,7 +373,7 @@ impl Gateway {
     /// Returns the loans and credit lines of the given accounts.
     pub(super) async fn loans_of(&self, accounts: &wire::Ids, call: &Call) -> Result<wire::Ids, ServeError> {
         Self::set_audit_subject(|| describe_accounts(accounts));
-        let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuestion::LoansOf, call).await?;
+        let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuery::LoansOf, call).await?;
         let mut ids = wire::Ids { ids: parts.into_iter().flat_map(|(_, part)| part.ids).collect() };
         if self.read_scope(Operation::ReadLoans).is_some() && !ids.ids.is_empty() {
             let found = self.lookup_loans(ids.clone(), call).await?.found;
@@ -396,7 +396,7 @@ impl Gateway {
         }
         let mut accounts: Vec<wire::Account> = Vec::new();
         for (_group, part) in
-            self.query_all_as::<wire::Accounts>(&ShardQuestion::QueryAccounts(filter), call).await?
+            self.query_all_as::<wire::Accounts>(&ShardQuery::QueryAccounts(filter), call).await?
         {
             accounts.extend(part.found.into_iter().filter_map(|found| found.account));
         }
@@ -426,7 +426,7 @@ impl Gateway {
         }
         let mut transfers: Vec<wire::Transfer> = Vec::new();
         for (_group, part) in
-            self.query_all_as::<wire::Transfers>(&ShardQuestion::QueryTransfers(filter), call).await?
+            self.query_all_as::<wire::Transfers>(&ShardQuery::QueryTransfers(filter), call).await?
         {
             transfers.extend(part.found.into_iter().filter_map(|found| found.transfer));
         }
@@ -477,7 +477,7 @@ impl Gateway {
             describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() })
         });
         let (query, shards) =
-            (&ShardQuestion::AccountTransfers(filter), self.home_shards(records::wide(filter.account_id))?);
+            (&ShardQuery::AccountTransfers(filter), self.home_shards(records::wide(filter.account_id))?);
         let requests = shards.iter().map(|home| self.read_shard(*home, query, call));
         let mut found: Vec<wire::FoundTransfer> = Vec::new();
         for response in join_all(requests).await {
@@ -517,7 +517,7 @@ impl Gateway {
         if !self.is_account_in_scope(account, call).await? {
             return Ok(wire::BalanceLines::default());
         }
-        let response = self.query_home_shard(account, &ShardQuestion::Balances(filter), call).await?;
+        let response = self.query_home_shard(account, &ShardQuery::Balances(filter), call).await?;
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
@@ -525,7 +525,7 @@ impl Gateway {
     async fn query_home_shard(
         &self,
         account: u128,
-        query: &ShardQuestion,
+        query: &ShardQuery,
         call: &Call,
     ) -> Result<Bytes, ServeError> {
         match &self.home_shards(account)?[..] {
@@ -539,7 +539,7 @@ impl Gateway {
     }
 }
 
-/// Returns whether the responses to a [`ShardQuestion::Transfers`] have the payer's record of every id.
+/// Returns whether the responses to a [`ShardQuery::Transfers`] have the payer's record of every id.
 fn has_all_transfers(responses: &Responses) -> bool {
     let mut are_found: Vec<bool> = Vec::new();
     for (_group, response) in responses {

@@ -6,7 +6,7 @@ use super::{Call, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
 use crate::node::router::RoutedResponse;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::wire::{self, PictureMove};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -57,7 +57,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::BackupPiece, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
-        let query = ShardQuestion::BackupPiece(request);
+        let query = ShardQuery::BackupPiece(request);
         let response = match self.context.router.query_replica(node, group, &query, call.deadline).await {
             Err(ServeError::Rejected(reason)) => {
                 return Err(ServeError::Rejected(format!("shard {} on {node}: {reason}", group.0)));

@@ -6,7 +6,7 @@ use super::{Call, Gateway, malformed_response, not_bootstrapped, status};
 use crate::command_subjects::{file_operation, is_standing, needs_approval};
 use crate::error::ServeError;
 use crate::node::access::{forbidden, record_rejection};
-use crate::peer_request::{self, PeerRequest, ShardQuestion, TextsRequest};
+use crate::peer_request::{self, PeerRequest, ShardQuery, TextsRequest};
 use crate::shard::books::parse_rejection;
 use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
@@ -360,7 +360,7 @@ impl Gateway {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
         let mut business_date = None;
-        for (_group, response) in self.query_reachable(&ShardQuestion::BusinessDate, call).await? {
+        for (_group, response) in self.query_reachable(&ShardQuery::BusinessDate, call).await? {
             if response.is_empty() {
                 continue;
             }
@@ -385,7 +385,7 @@ impl Gateway {
             }
         }
         let shards = self.shards_of_object(IdKind::Loan, records::wide(query.loan), call).await?;
-        for (_group, response) in self.query_shards(shards, &ShardQuestion::Moved(query), call).await? {
+        for (_group, response) in self.query_shards(shards, &ShardQuery::Moved(query), call).await? {
             let part: wire::MovedReply =
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             if part.account_id.is_some() && part.amounts.len() == found.amounts.len() {

@@ -14,7 +14,7 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
 use fen_book::home::{Home, home};
 use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
-use fen_book::reversal::{TRIES_MAX, further_reversal_id};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
 use fen_book::{AccountId, Behaviour, CreateTransferStatus as Status, TransferId};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse};
 use fen_json::receivables::AssignmentResponse;
@@ -42,7 +42,7 @@ impl Parties {
         if self.restriction(recipient) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
         }
-        let assignment = operation.act.passing()?;
+        let assignment = operation.act.assignment()?;
         if self.dormant.contains(&assignment.from) {
             return Some(Status::DebitAccountIsDormant);
         }
@@ -66,7 +66,7 @@ fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> boo
         && sale.to_account_id == assignment.from.to_string();
     let sale_id = sale.id.parse().ok().filter(|_| is_opposite).map(TransferId::new);
     sale_id.is_some_and(|sale_id| {
-        (0..TRIES_MAX).any(|attempt| further_reversal_id(sale_id, attempt).get() == assignment.id)
+        (0..REVERSAL_ATTEMPTS_MAX).any(|attempt| further_reversal_id(sale_id, attempt).get() == assignment.id)
     })
 }
 
@@ -153,7 +153,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<bool, ServeError> {
         let Some(claim) = self.claim(operation.receivable_id, call).await? else { return Ok(false) };
-        let Some(assignment) = operation.act.passing() else { return Ok(true) };
+        let Some(assignment) = operation.act.assignment() else { return Ok(true) };
         let id = assignment.id.to_string();
         let is_bank_reversal =
             |sale: &AssignmentResponse| status != Status::CustomerIsClosed && is_reversal_of(operation, sale);

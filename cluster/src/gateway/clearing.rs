@@ -11,7 +11,7 @@
 use super::clearing_check::{AppliedSteps, Cuts};
 use super::{Call, Gateway};
 use crate::error::ServeError;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::tally::{SettledSum, shard_pair};
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire::PictureMove;
@@ -131,7 +131,7 @@ impl Gateway {
     }
 
     async fn clearing_parts(&self, call: &Call) -> Result<Parts, ServeError> {
-        let responses = self.query_all(&ShardQuestion::Clearing, call).await?;
+        let responses = self.query_all(&ShardQuery::Clearing, call).await?;
         let part = |(group, response): (GroupId, bytes::Bytes)| {
             Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
         };
@@ -151,7 +151,7 @@ impl Gateway {
                 reversed: true,
                 ..wire::AccountFilter::default()
             };
-            let Ok(responses) = self.query_all(&ShardQuestion::AccountTransfers(filter), call).await else {
+            let Ok(responses) = self.query_all(&ShardQuery::AccountTransfers(filter), call).await else {
                 continue;
             };
             let pages = responses
@@ -165,7 +165,7 @@ impl Gateway {
                 .take(EVENTS_MAX)
                 .filter_map(|candidate| records::halves(candidate.leg))
                 .collect();
-            let query = ShardQuestion::Transfers(wire::Ids { ids });
+            let query = ShardQuery::Transfers(wire::Ids { ids });
             let Ok(responses) = self.query_all(&query, call).await else { continue };
             let found = responses
                 .into_iter()
@@ -220,7 +220,7 @@ fn find_one_sided(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Ve
             let posts = flags.contains(TransferFlags::POST_PENDING_TRANSFER);
             let moves =
                 posts || !flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
-            if flags.contains(TransferFlags::TO_ELSEWHERE) {
+            if flags.contains(TransferFlags::TO_OTHER_SHARD) {
                 sent.insert(id, (id, record));
             } else if moves && records::wide(record.credit_account_id) == account {
                 sent.insert(step_id(TransferId::new(pending), Step::Leg).get(), (pending, record));
@@ -403,7 +403,7 @@ mod tests {
         let found = find_one_sided(account, &[source, target], &Parts::new());
         let message = "shard 1 has credited 77 to account 1124 at 2025-12-20T07:53:46Z, and shard 2 has no debit for it";
         assert_eq!(found.iter().map(|candidate| &*candidate.message).collect::<Vec<_>>(), [message]);
-        let debit = transfer(leg(7), 0, (1122, account), TransferFlags::TO_ELSEWHERE).transfer.unwrap();
+        let debit = transfer(leg(7), 0, (1122, account), TransferFlags::TO_OTHER_SHARD).transfer.unwrap();
         let credit = transfer(leg(7), 0, (account, 1124), TransferFlags::NONE).transfer.unwrap();
         assert!(
             !found[0].has_counterpart_in(account, &[credit])

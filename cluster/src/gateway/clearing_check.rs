@@ -7,7 +7,7 @@
 
 use super::{Call, Gateway};
 use crate::error::ServeError;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::tally::shard_pair;
 use fen_api::{records, wire};
 use fen_book::clearing::is_clearing;
@@ -46,7 +46,7 @@ impl Gateway {
         let mut applied_steps = AppliedSteps::new();
         for (group, cut) in cuts {
             for ids in record_ids.chunks(EVENTS_MAX) {
-                let request = PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: ids.to_vec() }));
+                let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: ids.to_vec() }));
                 let response = self.context.router.request(*group, &request, call.deadline).await?;
                 let found: wire::Transfers =
                     peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;

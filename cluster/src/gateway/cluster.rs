@@ -4,7 +4,8 @@ use super::{Call, Gateway, TIMEOUT_MAX, status};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{BalancerChange, DirectoryChange, NodeEntry, SplitChange};
 use crate::error::ServeError;
-use crate::peer_request::ShardQuestion;
+use crate::node::member_check::MemberCheckError;
+use crate::peer_request::ShardQuery;
 use crate::shard::caller::Caller;
 use fen_api::problems::name;
 use fen_api::report::EventKind;
@@ -134,13 +135,13 @@ impl Cluster for Gateway {
         // Copying is slow. Work that does not finish within this call continues, and the next call reports
         // it.
         let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
-        let query = ShardQuestion::Archive(request.into_inner());
+        let query = ShardQuery::Archive(request.into_inner());
         Ok(Response::new(Self::archive(self, &query, &call).await))
     }
 
     async fn archive_to(&self, request: Request<wire::ArchiveToRequest>) -> RpcReply<wire::ArchiveReply> {
         let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
-        let query = ShardQuestion::ArchiveTo(request.into_inner());
+        let query = ShardQuery::ArchiveTo(request.into_inner());
         Ok(Response::new(Self::archive(self, &query, &call).await))
     }
 
@@ -220,6 +221,15 @@ impl Cluster for Gateway {
     }
 }
 
+fn member_check_status(error: MemberCheckError) -> Status {
+    match error {
+        MemberCheckError::Unresponsive(cause) => {
+            fen_api::findings::with_cause(status(ServeError::Rejected(cause.message.clone())), &cause)
+        }
+        MemberCheckError::Other(error) => status(error),
+    }
+}
+
 fn node_entry(node: wire::Node) -> (u64, NodeEntry) {
     (node.id, NodeEntry { peer_address: node.peer_address, client_address: node.client_address })
 }
@@ -231,7 +241,7 @@ fn node_message(node: u64, entry: &NodeEntry) -> wire::Node {
 
 impl Gateway {
     async fn change(&self, change: &DirectoryChange, call: &Call) -> RpcReply<wire::ChangeReply> {
-        self.check_change(change, call).await.map_err(status)?;
+        self.check_change(change, call).await.map_err(member_check_status)?;
         self.admit(CommandContent::Change(change), call).await.map_err(status)?;
         self.context.change(change, call.deadline).await.map_err(status)?;
         self.record_operator_action(&change.describe());
@@ -248,13 +258,17 @@ impl Gateway {
     }
 
     /// Checks that the nodes involved in a change are reachable.
-    pub(super) async fn check_change(&self, change: &DirectoryChange, call: &Call) -> Result<(), ServeError> {
+    pub(super) async fn check_change(
+        &self,
+        change: &DirectoryChange,
+        call: &Call,
+    ) -> Result<(), MemberCheckError> {
         let (context, deadline) = (&self.context, call.deadline);
         match change {
             DirectoryChange::Join { node, entry } | DirectoryChange::Replace { node, entry, .. } => {
                 context.check_reachable(&node_message(*node, entry), deadline).await
             }
-            DirectoryChange::Remove { .. } => context.check_supports_leaving(),
+            DirectoryChange::Remove { .. } => context.check_supports_leaving().map_err(Into::into),
             DirectoryChange::Readdress { node, entry } => {
                 context.check_supports_leaving()?;
                 context.check_moved(&node_message(*node, entry), deadline).await
@@ -266,7 +280,9 @@ impl Gateway {
                 }
                 Ok(())
             }
-            DirectoryChange::Balancer(_) | DirectoryChange::Split { .. } => context.check_has_balancer(),
+            DirectoryChange::Balancer(_) | DirectoryChange::Split { .. } => {
+                context.check_has_balancer().map_err(Into::into)
+            }
             DirectoryChange::Found { .. }
             | DirectoryChange::FoundAtVersion { .. }
             | DirectoryChange::SplitReleased { .. }

@@ -4,7 +4,7 @@
 use super::transfer_search::{Matches, search_transfers};
 use crate::error::ServeError;
 use crate::node::router::Router;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
@@ -37,7 +37,7 @@ async fn lookup_records(
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
     // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
-    let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_ELSEWHERE);
+    let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
     let found = search_transfers(router, ids, is_payers, LOOKUP_GRACE, deadline).await?;
     Ok(found.into_iter().map(|matches: Matches| matches.into_values().find(is_payers)).collect())
 }
@@ -55,7 +55,7 @@ pub(super) async fn lookup_transfers(
         step_id(if is_post_or_void { record.pending_id } else { record.id }, Step::Leg)
     };
     let has_leg = |record: &Transfer| {
-        is_clearing(record.credit_account_id) && !record.flags.contains(TransferFlags::TO_ELSEWHERE)
+        is_clearing(record.credit_account_id) && !record.flags.contains(TransferFlags::TO_OTHER_SHARD)
     };
     let is_cross_shard = |record: &&Transfer| has_leg(record);
     let leg_ids: Vec<TransferId> = found.iter().flatten().filter(is_cross_shard).map(leg_of).collect();
@@ -73,7 +73,7 @@ pub(super) async fn lookup_transfers(
 /// Converts a record to the client's view, or returns `None` if the payer's shard reports it instead.
 pub(super) fn payer_view(message: wire::Transfer) -> Option<wire::Transfer> {
     let record = records::transfer(&message).ok()?;
-    let is_payees = record.flags.contains(TransferFlags::FROM_ELSEWHERE);
+    let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
     (!is_payees).then(|| records::transfer_message(&as_submitted(&record)))
 }
 
@@ -158,7 +158,7 @@ async fn account_codes(
     for (group, indices) in indices {
         let ids =
             indices.iter().map(|index| records::halves(accounts[*index].get()).unwrap_or_default()).collect();
-        let request = PeerRequest::Read(ShardQuestion::Accounts(wire::Ids { ids }));
+        let request = PeerRequest::Read(ShardQuery::Accounts(wire::Ids { ids }));
         let part: wire::Accounts =
             peer_request::decode_message(router.request(group, &request, deadline).await?.bytes)
                 .map_err(ServeError::Unavailable)?;
@@ -199,7 +199,7 @@ async fn rejection_result(
 ) -> Result<PackedResult, ServeError> {
     let ids = wire::Ids { ids: vec![records::halves(transfer.id.get()).unwrap_or_default()] };
     let response =
-        router.request(GroupId(target), &PeerRequest::Read(ShardQuestion::Verdicts(ids)), deadline).await?;
+        router.request(GroupId(target), &PeerRequest::Read(ShardQuery::Verdicts(ids)), deadline).await?;
     let verdicts = steps::copy::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
     let verdict = verdicts.first().ok_or_else(malformed_response)?;
     // The transfer never reached this target: the first attempt named a customer of another shard, which

@@ -9,7 +9,7 @@ use super::{Call, Gateway};
 use crate::command_subjects::records;
 use crate::directory::command_content::CommandContent;
 use crate::error::ServeError;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::kind;
 use fen_access::request::AccessReply;
 use fen_access::{Operation, Rejection};
@@ -243,7 +243,7 @@ impl Gateway {
         let lookups = customers.iter().map(|customer| async move {
             let search =
                 wire::AccountSearch { customer: Some(*customer), limit: ACCOUNTS_MAX, ..Default::default() };
-            let (query, mut found) = (ShardQuestion::SearchAccounts(search), None);
+            let (query, mut found) = (ShardQuery::SearchAccounts(search), None);
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let response = self.read_shard(home, &query, call).await?;

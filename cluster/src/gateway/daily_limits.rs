@@ -15,7 +15,7 @@ use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, batch_split};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::{Caller, DailyAllowance};
 use crate::shard::cross_shard_transfer::steps::kind;
 use bytes::Bytes;
@@ -242,7 +242,7 @@ impl Gateway {
         user: &Principal,
         call: &Call,
     ) -> Result<Vec<DaySum>, ServeError> {
-        let request = ShardQuestion::AllowedToday(wire::Command { json: user.to_string() });
+        let request = ShardQuery::AllowedToday(wire::Command { json: user.to_string() });
         let response = self.read_shard(totals_shard, &request, &call.leaders_only()).await?;
         serde_json::from_slice(&response).map_err(|_| malformed_response())
     }
@@ -302,7 +302,7 @@ impl Gateway {
             if posted.is_empty() {
                 continue;
             }
-            let query = ShardQuestion::Reservations(super::execute::ids(posted.iter().map(|id| id.get())));
+            let query = ShardQuery::Reservations(super::execute::ids(posted.iter().map(|id| id.get())));
             let response = self.read_shard(group, &query, call).await?;
             let found: Vec<Option<ReservationDetails>> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
@@ -324,7 +324,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
-        let request = ShardQuestion::Details(wire::LoanBatch { command });
+        let request = ShardQuery::Details(wire::LoanBatch { command });
         let shards = self.shards_with_loans(orders, call).await?;
         for (_group, response) in self.query_shards(shards, &request, &call.leaders_only()).await? {
             let part: Vec<OrderDetails> =
@@ -358,7 +358,7 @@ impl Gateway {
             }
             CommandContent::Orders(orders) => {
                 let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
-                let request = ShardQuestion::LoansHere(super::execute::ids(ids.iter().copied()));
+                let request = ShardQuery::LoansHere(super::execute::ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
                 for (_group, local_ids) in
                     self.query_all_as::<wire::Ids>(&request, &call.leaders_only()).await?

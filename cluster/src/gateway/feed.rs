@@ -14,7 +14,7 @@ use super::{Call, Gateway, not_bootstrapped};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::access::forbidden;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{Mode, Operation};
 use fen_api::wire;
@@ -155,7 +155,7 @@ impl Gateway {
         let mut last_sent_at: Option<Instant> = None;
         loop {
             let call = Call::with_timeout(None, false);
-            let query = ShardQuestion::Feed(request.clone());
+            let query = ShardQuery::Feed(request.clone());
             let page = tokio::select! {
                 page = self.read_shard(GroupId(shard), &query, &call) => page,
                 () = pages.closed() => return,

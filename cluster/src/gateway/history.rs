@@ -12,7 +12,7 @@ use crate::error::ServeError;
 use crate::gateway::all_shards::sum;
 use crate::node::access::forbidden;
 use crate::node::router::gather::all_parts;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::Owner;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
@@ -140,7 +140,7 @@ impl Gateway {
     async fn query_each_shard(
         &self,
         only: Option<GroupId>,
-        query: impl Fn(u32) -> ShardQuestion,
+        query: impl Fn(u32) -> ShardQuery,
         call: &Call,
     ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
         let directory = self.context().router.directory();
@@ -181,7 +181,7 @@ impl Gateway {
         let last = SearchCursor::parse(&request.after)?;
         let query_for_shard = |shard| {
             let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
-            ShardQuestion::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
+            ShardQuery::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
         let (mut found, mut errors) = (Vec::new(), Vec::new());
         for (shard, response) in self.query_each_shard(None, query_for_shard, call).await? {
@@ -213,7 +213,7 @@ impl Gateway {
         let (search, _period) = search::account_search(&request).map_err(ServeError::Rejected)?;
         let query_for_shard = |shard| {
             let after = SearchCursor::start_for_shard(last, shard, request.newest_first);
-            ShardQuestion::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
+            ShardQuery::SearchAccounts(wire::AccountSearch { after, ..request.clone() })
         };
         let mut found = Vec::new();
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
@@ -245,7 +245,7 @@ impl Gateway {
             let account = records::account(&total).map_err(|_| malformed_response())?;
             let is_after_cursor =
                 last.is_none_or(|last| if request.newest_first { position < last } else { position > last });
-            if is_within && is_after_cursor && search.finds_balances(&account) {
+            if is_within && is_after_cursor && search.matches_balances(&account) {
                 found.push((position, total));
             }
         }
@@ -272,7 +272,7 @@ impl Gateway {
                 self.authorize_current(Operation::ReadTransfers)?;
             }
         }
-        let query = ShardQuestion::Turnover(request);
+        let query = ShardQuery::Turnover(request);
         let groups = match request.account_id {
             Some(id) => self.home_shards(records::wide(Some(id)))?,
             None => self.home_shards(u128::MAX)?,
@@ -318,7 +318,7 @@ impl Gateway {
         }
         let part = |from_record, below_record| {
             let request = Some(wire::ExportRequest { after: String::new(), ..request.clone() });
-            ShardQuestion::Export(wire::ExportPartRequest { asked: request, from_record, below_record })
+            ShardQuery::Export(wire::ExportPartRequest { asked: request, from_record, below_record })
         };
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
@@ -373,7 +373,7 @@ impl Gateway {
         request: wire::HeadsRequest,
         call: &Call,
     ) -> Result<wire::Heads, ServeError> {
-        let query = ShardQuestion::Head(request);
+        let query = ShardQuery::Head(request);
         let groups = match request.shard {
             0 => self.home_shards(u128::MAX)?,
             shard => vec![self.known_shard(shard)?],
@@ -410,7 +410,7 @@ impl Gateway {
                  can read all ledgers and products",
             ));
         }
-        peer_request::decode_message(self.read_shard(group, &ShardQuestion::Inclusion(request), call).await?)
+        peer_request::decode_message(self.read_shard(group, &ShardQuery::Inclusion(request), call).await?)
             .map_err(ServeError::Unavailable)
     }
 
@@ -420,14 +420,12 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::ConsistencyReply, ServeError> {
         let group = self.known_shard(request.shard)?;
-        peer_request::decode_message(
-            self.read_shard(group, &ShardQuestion::Consistency(request), call).await?,
-        )
-        .map_err(ServeError::Unavailable)
+        peer_request::decode_message(self.read_shard(group, &ShardQuery::Consistency(request), call).await?)
+            .map_err(ServeError::Unavailable)
     }
 
     /// Has every replica of every shard archive its old segments.
-    pub(super) async fn archive(&self, query: &ShardQuestion, call: &Call) -> wire::ArchiveReply {
+    pub(super) async fn archive(&self, query: &ShardQuery, call: &Call) -> wire::ArchiveReply {
         let directory = self.context().router.directory();
         let replicas = directory.shards.iter().flat_map(|shard| {
             shard.holders.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))

@@ -5,7 +5,7 @@ use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
 use super::{Call, Gateway, malformed_response};
 use crate::error::ServeError;
 use crate::node::router::gather::Responses;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use fen_access::Operation;
 use fen_api::wire;
 use fen_book::EVENTS_MAX;
@@ -30,7 +30,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
-        let responses = self.query_reachable(&ShardQuestion::AskedBy(ids.clone()), call).await?;
+        let responses = self.query_reachable(&ShardQuery::AskedBy(ids.clone()), call).await?;
         let is_partial = responses.len() < self.context.router.directory().shards.len();
         let mut names = merge_initiators(ids.ids.len(), responses)?;
         if is_partial {
@@ -68,7 +68,7 @@ impl Gateway {
     ) -> Result<InitiatorNames, ServeError> {
         let named = ids.ids.iter().zip(&names).filter(|(_, name)| name.is_some());
         let named = wire::Ids { ids: named.map(|(id, _)| *id).collect() };
-        let query = ShardQuestion::Transfers(named.clone());
+        let query = ShardQuery::Transfers(named.clone());
         Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &named));
         let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(names) };
         let mut are_visible = vec![false; named.ids.len()];
@@ -94,7 +94,7 @@ impl Gateway {
         let ids = wire_ids(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
         let shards = self.indexes_by_shard(&ids)?.into_keys().collect();
-        let responses = self.query_shards(shards, &ShardQuestion::OpenedBy(ids.clone()), call).await?;
+        let responses = self.query_shards(shards, &ShardQuery::OpenedBy(ids.clone()), call).await?;
         let mut names = merge_initiators(ids.ids.len(), responses)?;
         if self.read_scope(Operation::ReadAccounts).is_some() {
             let found = self.lookup_accounts(&ids, call).await?.found;

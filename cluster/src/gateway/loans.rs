@@ -8,7 +8,7 @@ use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
 use crate::node::router::gather::Responses;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::{IdKind, Owner, created_by_loan_event, opened_loan};
@@ -292,7 +292,7 @@ impl Gateway {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let query = ShardQuestion::LoansHere(super::execute::ids(ids.iter().copied()));
+        let query = ShardQuery::LoansHere(super::execute::ids(ids.iter().copied()));
         let has_all =
             |responses: &Responses| shards_by_id(responses).is_ok_and(|found| found.len() == ids.len());
         shards_by_id(&self.query_until_certain(&query, &has_all, call).await?)
@@ -381,7 +381,7 @@ impl Gateway {
     }
 }
 
-/// Decodes the responses to a [`ShardQuestion::LoansHere`].
+/// Decodes the responses to a [`ShardQuery::LoansHere`].
 fn shards_by_id(responses: &Responses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
     let mut shards = BTreeMap::new();
     for (group, response) in responses {

@@ -15,7 +15,7 @@ use super::{Call, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::router::gather::all_parts;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::ShardQuery;
 use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdListing, Presence, Purpose};
 use crate::shard::new_ids::{IdKind, OwnedId, Owner};
 use fen_book::EVENTS_MAX;
@@ -200,7 +200,7 @@ impl Gateway {
     async fn query_presence(
         &self,
         group: GroupId,
-        query: ShardQuestion,
+        query: ShardQuery,
         call: &Call,
     ) -> (GroupId, Result<IdListing, ServeError>) {
         let response = self.read_shard(group, &query, call).await;
@@ -227,9 +227,9 @@ pub(super) fn locates_by_home(directory: &Directory) -> bool {
     directory.shards.len() > 1 && directory.forwards_ids()
 }
 
-fn locate_query(kind: IdKind, ids: &[u128]) -> ShardQuestion {
+fn locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
     let entry = |id: &u128| IdEntry::new(OwnedId { kind, id: *id, owner: Owner::BANK }, Purpose::Locate);
-    ShardQuestion::LocateIds(id_entries::encode(&ids.iter().map(entry).collect::<Vec<_>>()))
+    ShardQuery::LocateIds(id_entries::encode(&ids.iter().map(entry).collect::<Vec<_>>()))
 }
 
 /// Splits operations into consecutive runs in which no id is created for two different slots. A forwarding

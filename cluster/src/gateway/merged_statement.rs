@@ -48,7 +48,7 @@ impl ShardCursors {
         request: &wire::StatementRequest,
     ) -> Option<wire::StatementRequest> {
         let cursor = self.0.get(&shard).filter(|_| !request.newest_first)?;
-        let timestamps = wire::Stamps { min: 0, max: cursor.stamp().get() };
+        let timestamps = wire::Stamps { min: 0, max: cursor.timestamp().get() };
         Some(wire::StatementRequest {
             account_id: request.account_id,
             period: Some(wire::Period { of: Some(wire::period::Of::Stamps(timestamps)) }),
@@ -194,7 +194,7 @@ pub(super) fn merge_page(
 fn cursor_after(request: &wire::StatementRequest, line: &wire::StatementLine) -> Result<String, String> {
     let request = statements::read_statement_request(request);
     let line = statements::statement_line(line)?;
-    Ok(Cursor::behind(request.account_id, request.direction, &line).to_string())
+    Ok(Cursor::after(request.account_id, request.direction, &line).to_string())
 }
 
 #[cfg(test)]
@@ -246,8 +246,8 @@ mod tests {
             }
             let is_after_cursor = |index: &usize| match after {
                 None => true,
-                Some(cursor) if request.newest_first => self.timestamps[*index] < cursor.stamp().get(),
-                Some(cursor) => self.timestamps[*index] > cursor.stamp().get(),
+                Some(cursor) if request.newest_first => self.timestamps[*index] < cursor.timestamp().get(),
+                Some(cursor) => self.timestamps[*index] > cursor.timestamp().get(),
             };
             let all: Vec<usize> = indexes.into_iter().filter(is_after_cursor).collect();
             let lines: Vec<_> = all.iter().take(limit).map(|index| self.line(*index)).collect();

@@ -248,7 +248,8 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
          the others",
         context.stopped().into_iter().map(|(stopped, _)| (group(stopped), 1)),
     );
-    let rejected: BTreeSet<u64> = context.router.rejected_peers().into_iter().map(|(peer, _)| peer).collect();
+    let rejected: BTreeSet<u64> =
+        context.router.rejected_peers().into_iter().map(|(peer, ..)| peer).collect();
     gauges.put(
         "fen_peer_refused",
         "1 for a peer that this node rejects because its disk is stale or different, or because it \

@@ -21,7 +21,7 @@ use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::records;
 use fen_book::clearing::{NO_TRANSFER, is_clearing};
-use fen_book::home::{Path, keeper, path};
+use fen_book::home::{Path, owning_slot, path};
 use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use futures_util::future::try_join_all;
@@ -72,7 +72,7 @@ impl PendingRoutes {
     fn follow_chains(&mut self, directory: &Directory, events: &[Transfer]) {
         let mut start = 0;
         for chain in events.split_inclusive(|event| !event.flags.contains(TransferFlags::LINKED)) {
-            let shard = chain.iter().find_map(|event| match keeper(event) {
+            let shard = chain.iter().find_map(|event| match owning_slot(event) {
                 Some(slot) => directory.shard_of(slot),
                 None => self.found.get(&event.pending_id).copied(),
             });
@@ -94,7 +94,9 @@ fn is_reservation(record: &Transfer) -> bool {
 fn owners(directory: &Directory, matches: &Matches, select: impl Fn(&Transfer) -> bool) -> BTreeSet<GroupId> {
     let selected = matches.iter().filter(|(_, record)| select(record));
     selected
-        .map(|(group, record)| keeper(record).and_then(|slot| directory.shard_of(slot)).unwrap_or(*group))
+        .map(|(group, record)| {
+            owning_slot(record).and_then(|slot| directory.shard_of(slot)).unwrap_or(*group)
+        })
         .collect()
 }
 

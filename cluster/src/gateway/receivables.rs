@@ -13,7 +13,7 @@ use super::{Call, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
 use crate::directory::{Directory, batch_split};
 use crate::error::ServeError;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::confirmed_receivable;
@@ -22,11 +22,11 @@ use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::home::{Home, home};
-use fen_book::purpose::REST_CODE;
+use fen_book::purpose::REMAINDER_CODE;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::receivables::{DUE_CODE, RECOURSE_CODE, SALE_CODE};
-use fen_book::reversal::takes_back;
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{
     AccountId, Behaviour, BusinessDate, CreateTransferStatus, Transfer, TransferFlags, TransferId,
 };
@@ -46,7 +46,7 @@ pub(super) fn receivable_of(order: &AgreementOrder) -> Option<&ReceivableOrder> 
 
 /// Returns the accounts that an agreement command refers to.
 pub(super) fn accounts_of(order: &AgreementOrder) -> Vec<AccountId> {
-    let assignment = receivable_of(order).and_then(|order| order.act.passing());
+    let assignment = receivable_of(order).and_then(|order| order.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     std::iter::once(order.account_id).chain(holders).collect()
 }
@@ -82,7 +82,7 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder)
         Home::Slot(slot) => directory.shard_of(slot) == Some(group),
         Home::Everywhere | Home::Inherited => true,
     };
-    let assignment = receivable_of(order).and_then(|order| order.act.passing());
+    let assignment = receivable_of(order).and_then(|order| order.act.assignment());
     assignment.is_none_or(|assignment| is_local(assignment.from) && is_local(assignment.to))
 }
 
@@ -249,8 +249,9 @@ impl Gateway {
         // Transfers imported from an export were complete when they were first posted.
         let is_new = |(_, event): &(usize, Transfer)| !event.flags.contains(TransferFlags::IMPORTED);
         let events = command_subjects::records::<Transfer>(records).enumerate().filter(is_new);
-        let reversals: Vec<(usize, TransferId, TransferId)> =
-            events.filter_map(|(index, event)| Some((index, event.id, takes_back(&event)?))).collect();
+        let reversals: Vec<(usize, TransferId, TransferId)> = events
+            .filter_map(|(index, event)| Some((index, event.id, reversed_payment_id(&event)?)))
+            .collect();
         if reversals.is_empty()
             || !self
                 .is_behaviour_active(Behaviour::since(Behaviour::reverses_sales_across_shards), call)
@@ -282,7 +283,7 @@ impl Gateway {
     ) -> Result<bool, ServeError> {
         // The reversal of a sale refers to that sale's payment, and the first payment refers to the claim.
         let mut first = *paid;
-        while let Some(before) = takes_back(&first) {
+        while let Some(before) = reversed_payment_id(&first) {
             let found =
                 cross_shard_transfers::lookup_transfers(&self.context.router, &[before], call.deadline)
                     .await?;
@@ -318,7 +319,7 @@ impl Gateway {
             let mut count = 0_usize;
             let shards = only.clone().map_or_else(|| self.home_shards(u128::MAX), Ok)?;
             for (group, due) in
-                self.query_shards(shards, &ShardQuestion::ReceivablePayments, &leader_call).await?
+                self.query_shards(shards, &ShardQuery::ReceivablePayments, &leader_call).await?
             {
                 let due: wire::Transfers =
                     peer_request::decode_message(due).map_err(ServeError::Unavailable)?;
@@ -385,7 +386,7 @@ impl Gateway {
         for (payment, result) in due.iter().zip(results.ok_or_else(malformed_response)?) {
             let status = CreateTransferStatus::from_number(result.status).ok_or_else(malformed_response)?;
             payments.insert(payment.id.get(), status);
-            if payment.code.get() == REST_CODE {
+            if payment.code.get() == REMAINDER_CODE {
                 continue;
             }
             let action = ReceivableAction::Settle { id: payment.id.get(), is_paid: is_paid(status) };

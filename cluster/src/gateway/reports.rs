@@ -6,7 +6,7 @@ use super::reading_scope::ReadingScope;
 use super::{Call, Gateway, malformed_response};
 use crate::directory::command_content::report_operation;
 use crate::error::ServeError;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
 use fen_access::Operation;
@@ -140,7 +140,7 @@ impl Gateway {
             return Ok(wire::Statement::default());
         }
         match &self.home_shards(account)?[..] {
-            [shard] => read(self.read_shard(*shard, &ShardQuestion::Statement(request), call).await?),
+            [shard] => read(self.read_shard(*shard, &ShardQuery::Statement(request), call).await?),
             shards => self.merged_statement(shards, request, call).await,
         }
     }
@@ -182,14 +182,14 @@ impl Gateway {
             let query =
                 wire::StatementRequest { after: after.clone().unwrap_or_default(), ..request.clone() };
             let page: wire::Statement =
-                read(self.read_shard(*shard, &ShardQuestion::Statement(query), call).await?)?;
+                read(self.read_shard(*shard, &ShardQuery::Statement(query), call).await?)?;
             // The shard's balance at the start of its page is the closing balance of what was already
             // returned.
             let before = match cursors.prior_balances_request(shard.0, request) {
                 None => page.opening,
                 Some(query) => {
                     let previous_page: wire::Statement =
-                        read(self.read_shard(*shard, &ShardQuestion::Statement(query), call).await?)?;
+                        read(self.read_shard(*shard, &ShardQuery::Statement(query), call).await?)?;
                     previous_page.closing
                 }
             };
@@ -213,9 +213,9 @@ impl Gateway {
             }
         }
         let shards = self.shards_of_object(IdKind::Loan, records::wide(request.loan_id), call).await?;
-        for (group, response) in self.query_shards(shards, &ShardQuestion::LoansHere(ids), call).await? {
+        for (group, response) in self.query_shards(shards, &ShardQuery::LoansHere(ids), call).await? {
             if !read::<wire::Ids>(response)?.ids.is_empty() {
-                return read(self.read_shard(group, &ShardQuestion::LoanStatement(request), call).await?)
+                return read(self.read_shard(group, &ShardQuery::LoanStatement(request), call).await?)
                     .map(Some);
             }
         }
@@ -255,9 +255,7 @@ impl Gateway {
     pub(crate) async fn portfolio(&self, call: &Call) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
         let scope = self.read_scope(Operation::ReadSums);
-        for (_group, mut part) in
-            self.query_all_as::<wire::Portfolio>(&ShardQuestion::Portfolio, call).await?
-        {
+        for (_group, mut part) in self.query_all_as::<wire::Portfolio>(&ShardQuery::Portfolio, call).await? {
             if let Some(scope) = &scope {
                 part.products.retain(|product| scope.allows_product(product.product_id, product.ledger));
             }
@@ -272,13 +270,13 @@ impl Gateway {
 
     /// Returns the day-end status across all shards.
     pub(crate) async fn day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
-        merge_day_ends(self.query_all(&ShardQuestion::DayEndStatus, call).await?)
+        merge_day_ends(self.query_all(&ShardQuery::DayEndStatus, call).await?)
     }
 
     /// Returns the day-end status of the shards that are not down. Clients read the business date from it before
     /// they show a statement or disburse a loan.
     pub(super) async fn reachable_day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
-        merge_day_ends(self.query_reachable(&ShardQuestion::DayEndStatus, call).await?)
+        merge_day_ends(self.query_reachable(&ShardQuery::DayEndStatus, call).await?)
     }
 }
 

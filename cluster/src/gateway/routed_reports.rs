@@ -4,7 +4,7 @@ use super::locate::locates_by_home;
 use super::{Call, Gateway, malformed_response};
 use crate::error::ServeError;
 use crate::node::router::gather::all_parts;
-use crate::peer_request::{self, ShardQuestion};
+use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
 use fen_api::wire;
@@ -21,12 +21,12 @@ type Documents = Vec<Option<String>>;
 type ReportOf = fn(Vec<u128>) -> Report;
 
 /// Returns the query for a report. It is forwarded in the same text form that clients use.
-fn query_of(report: &Report) -> ShardQuestion {
+fn query_of(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
         // Nodes of the first releases support only this form of the query.
-        ShardQuestion::Loans(super::execute::ids(ids.iter().copied()))
+        ShardQuery::Loans(super::execute::ids(ids.iter().copied()))
     } else {
-        ShardQuestion::Report(wire::Command { json: report.line() })
+        ShardQuery::Report(wire::Command { json: report.line() })
     }
 }
 

@@ -27,7 +27,7 @@ use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfer, InFlightTransfers};
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::cut::sum_by_ledger;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -60,7 +60,7 @@ type AccountParts = Vec<(Vec<usize>, wire::Accounts)>;
 /// A read from a cut.
 #[derive(Clone, Copy)]
 struct CutRead<'a> {
-    query: fn(CutRequest) -> ShardQuestion,
+    query: fn(CutRequest) -> ShardQuery,
     /// The accounts to read, or `None` for the sums of all shards.
     accounts: Option<&'a wire::Ids>,
 }
@@ -82,7 +82,7 @@ impl Gateway {
         if let Some(reason) = self.cut_obstacle(call).await? {
             return Err(ServeError::Rejected(format!("a snapshot read is not available: {reason}")));
         }
-        let read = CutRead { query: ShardQuestion::AccountsAtCut, accounts: Some(ids) };
+        let read = CutRead { query: ShardQuery::AccountsAtCut, accounts: Some(ids) };
         let part = |part: CutPart| {
             let accounts: BTreeMap<u128, wire::Account> =
                 part.accounts.into_iter().map(|account| (wide(account.id), account)).collect();
@@ -101,9 +101,9 @@ impl Gateway {
         request: wire::GeneralLedgerRequest,
         call: &Call,
     ) -> Result<Vec<(GroupId, wire::GeneralLedgerPart)>, ServeError> {
-        let query = ShardQuestion::GeneralLedger(request);
+        let query = ShardQuery::GeneralLedger(request);
         let cut = match request.as_of {
-            None => self.sums_at_cut(ShardQuestion::GeneralLedgerAtCut, call).await?,
+            None => self.sums_at_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
@@ -126,8 +126,8 @@ impl Gateway {
         &self,
         call: &Call,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
-        let Some(cut) = self.sums_at_cut(ShardQuestion::TotalsAtCut, call).await? else {
-            return self.query_all_as(&ShardQuestion::Totals, call).await;
+        let Some(cut) = self.sums_at_cut(ShardQuery::TotalsAtCut, call).await? else {
+            return self.query_all_as(&ShardQuery::Totals, call).await;
         };
         let part = |(group, part): (GroupId, CutPart)| {
             let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::account).collect();
@@ -141,7 +141,7 @@ impl Gateway {
     /// Sums all shards at one point in time. Returns `None` if each shard is to be read separately instead.
     async fn sums_at_cut(
         &self,
-        query: fn(CutRequest) -> ShardQuestion,
+        query: fn(CutRequest) -> ShardQuery,
         call: &Call,
     ) -> Result<Option<Cut>, ServeError> {
         // This node's copy of the directory suffices, so that the report does not need the directory's leader.
@@ -278,7 +278,7 @@ impl Gateway {
     ) -> Result<Vec<(InFlightTransfer, InFlightTransfer)>, ServeError> {
         let mut sides = Vec::with_capacity(transfers.len());
         for chunk in transfers.chunks(EVENTS_MAX) {
-            let query = ShardQuestion::PayeeSides(InFlightTransfers { clock, transfers: chunk.to_vec() });
+            let query = ShardQuery::PayeeSides(InFlightTransfers { clock, transfers: chunk.to_vec() });
             let response = self.read_shard(target, &query, call).await?;
             let found: InFlightTransfers =
                 peer_request::decode_message(response).map_err(ServeError::Unavailable)?;

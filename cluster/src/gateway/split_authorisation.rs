@@ -12,7 +12,7 @@ use crate::command_subjects;
 use crate::compat_0_2_0_3::decode_denial;
 use crate::error::ServeError;
 use crate::node::access::record_rejection;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::ShardQuery;
 use crate::shard::books::grants::preview::encode_preview;
 use crate::shard::books::{WRONG_SHARD, parse_rejection};
 use crate::shard::caller::Caller;
@@ -22,7 +22,7 @@ use fen_access::{Mode, Permission};
 use fen_api::wire;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanAction;
-use fen_book::reversal::takes_back;
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{Behaviour, Transfer, TransferFlags};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -42,8 +42,9 @@ fn depends_on_shard(permissions: &EffectivePermissions, kind_number: u16, body: 
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => false,
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
             let has_limits = is_scoped(Permission::Pay);
-            command_subjects::records::<Transfer>(body)
-                .any(|event| (has_limits && event.flags.intersects(resolves)) || takes_back(&event).is_some())
+            command_subjects::records::<Transfer>(body).any(|event| {
+                (has_limits && event.flags.intersects(resolves)) || reversed_payment_id(&event).is_some()
+            })
         }
         kind::END_CHAINS => is_scoped(Permission::Pay),
         kind::LOANS => {
@@ -80,7 +81,7 @@ impl Gateway {
         let mut previews = Vec::new();
         for (group, body) in parts {
             let command = encode_preview(&identity, kind_number, body);
-            let query = ShardQuestion::Authorisation(wire::LoanBatch { command });
+            let query = ShardQuery::Authorisation(wire::LoanBatch { command });
             previews.push(async move { self.read_shard(group, &query, call).await });
         }
         let mut rejections = Vec::new();

@@ -5,7 +5,7 @@
 use super::{malformed_response, not_bootstrapped};
 use crate::error::ServeError;
 use crate::node::router::Router;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::{records, wire};
 use fen_book::{Transfer, TransferId};
 use fen_raft::GroupId;
@@ -36,7 +36,7 @@ pub(super) async fn search_transfers(
         return Err(not_bootstrapped());
     }
     let wire_ids = ids.iter().map(|id| records::halves(id.get()).unwrap_or_default()).collect();
-    let request = PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: wire_ids }));
+    let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: wire_ids }));
     let mut responses = FuturesUnordered::new();
     for shard in &directory.shards {
         let (group, request) = (GroupId(shard.group), &request);

@@ -5,7 +5,7 @@
 use super::{Call, Gateway, not_bootstrapped};
 use crate::directory::SkippedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_api::batches::{self, ENTRIES_MAX};
@@ -88,7 +88,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::VerifyLoansReply, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
-        let shard_query = ShardQuestion::AuditLives(request);
+        let shard_query = ShardQuery::AuditLives(request);
         let response = self.context.router.query_replica(node, group, &shard_query, call.deadline).await?;
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
@@ -110,7 +110,7 @@ impl Gateway {
             for message in list.entries {
                 let key = message.file.as_ref().and_then(|file| file.key);
                 match batches::entry(message) {
-                    Some(entry) => errors.extend(entry.fault(records::wide(key))),
+                    Some(entry) => errors.extend(entry.violated_invariant(records::wide(key))),
                     None => errors.push("cannot decode a payment file in the registry".to_owned()),
                 }
                 after = key;
@@ -131,7 +131,7 @@ impl Gateway {
             for message in list.instructions {
                 let name = message.name.clone();
                 match batches::instruction(message) {
-                    Some(instruction) => errors.extend(instruction.fault(&name)),
+                    Some(instruction) => errors.extend(instruction.violated_invariant(&name)),
                     None => errors.push(format!("cannot decode standing instruction '{name}'")),
                 }
             }
@@ -159,7 +159,7 @@ impl Gateway {
     async fn recalculate_history(&self, (node, group): (NodeId, GroupId), deadline: Instant) -> bool {
         let started_at = Instant::now();
         let result =
-            self.context.router.query_replica(node, group, &ShardQuestion::AuditHistory, deadline).await;
+            self.context.router.query_replica(node, group, &ShardQuery::AuditHistory, deadline).await;
         if result.is_ok() || started_at.elapsed() < BUSY_THRESHOLD {
             return true;
         }
@@ -167,7 +167,7 @@ impl Gateway {
         let probe_deadline = Instant::now() + PROBE_TIMEOUT;
         self.context
             .router
-            .query_replica(node, group, &ShardQuestion::BusinessDate, probe_deadline)
+            .query_replica(node, group, &ShardQuery::BusinessDate, probe_deadline)
             .await
             .is_err()
     }
@@ -176,7 +176,7 @@ impl Gateway {
     async fn audit_replica(
         &self,
         (node, group): (NodeId, GroupId),
-        shard_query: &ShardQuestion,
+        shard_query: &ShardQuery,
         (until, deadline): (Instant, Instant),
     ) -> Result<Bytes, ServeError> {
         loop {
@@ -199,7 +199,7 @@ impl Gateway {
         let caught_up_by = deadline.min(Instant::now() + CATCH_UP_TIMEOUT);
         for round in 1.. {
             let after_index = self.future_log_index(group, round, deadline).await;
-            let shard_query = &after_index.map_or(ShardQuestion::Audit, ShardQuestion::AuditBehind);
+            let shard_query = &after_index.map_or(ShardQuery::Audit, ShardQuery::AuditBehind);
             let requests = holders.iter().map(|node| async move {
                 let replica = (NodeId(*node), group);
                 let audit = self

@@ -113,7 +113,7 @@ impl NodeContext {
         let backup = *self.health.backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
         let exclusions = self.exclusions();
-        let rejected_peers = self.router.rejected_peers().into_iter().map(|(node, reason)| {
+        let rejected_peers = self.router.rejected_peers().into_iter().map(|(node, _, reason)| {
             Finding::new(FindingCode::PeerRejected, encode_rejected_node(node, reason)).on_node(node)
         });
         let rejected_peers: Vec<Finding> = rejected_peers.collect();

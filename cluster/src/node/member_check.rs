@@ -7,6 +7,7 @@
 use crate::directory::LEAVING_SINCE;
 use crate::error::ServeError;
 use crate::node::NodeContext;
+use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire;
 use fen_book::Behaviour;
 use fen_net::NodeId;
@@ -18,13 +19,35 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
+/// The reason why a membership change may not start.
+pub(crate) enum MemberCheckError {
+    /// A node that the change involves did not respond. The change can succeed once the node is running.
+    Unresponsive(Finding),
+    Other(ServeError),
+}
+
+impl From<ServeError> for MemberCheckError {
+    fn from(error: ServeError) -> Self {
+        Self::Other(error)
+    }
+}
+
+impl From<MemberCheckError> for ServeError {
+    fn from(error: MemberCheckError) -> Self {
+        match error {
+            MemberCheckError::Unresponsive(finding) => Self::Rejected(finding.message),
+            MemberCheckError::Other(error) => error,
+        }
+    }
+}
+
 impl NodeContext {
     /// Rejects a change that involves a node which is unresponsive or whose binary is too old.
     pub(crate) async fn check_reachable(
         &self,
         node: &wire::Node,
         deadline: Instant,
-    ) -> Result<(), ServeError> {
+    ) -> Result<(), MemberCheckError> {
         let until = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
         let (id, address) = (NodeId(node.id), &node.peer_address);
         let release_info = loop {
@@ -32,17 +55,19 @@ impl NodeContext {
                 Ok(release_info) => break release_info,
                 Err(_error) if Instant::now() + RETRY_DELAY < until => tokio::time::sleep(RETRY_DELAY).await,
                 Err(error) => {
-                    return Err(ServeError::Rejected(self.unreachable_message(id, address, &error)));
+                    let message = self.unreachable_message(id, address, &error);
+                    let finding = Finding::new(FindingCode::NodeUnresponsive, message).on_node(node.id);
+                    return Err(MemberCheckError::Unresponsive(finding));
                 }
             }
         };
         let active = u32::from(self.router.directory().behaviour);
         if release_info.behaviour < active {
-            return Err(ServeError::Rejected(format!(
+            return Err(MemberCheckError::Other(ServeError::Rejected(format!(
                 "node {}: release {} supports behaviour version {} at most, but the cluster uses \
                  {active}: install the newer release",
                 node.id, release_info.release, release_info.behaviour
-            )));
+            ))));
         }
         Ok(())
     }
@@ -52,7 +77,7 @@ impl NodeContext {
         &self,
         node: u64,
         deadline: Instant,
-    ) -> Result<(), ServeError> {
+    ) -> Result<(), MemberCheckError> {
         let directory = self.router.directory();
         // The cluster directory itself reports an unknown node.
         let Some(entry) = directory.node(NodeId(node)) else { return Ok(()) };
@@ -88,7 +113,11 @@ impl NodeContext {
 
     /// Rejects a node's new addresses while a separate instance of it, such as a copy, still responds at the
     /// old one.
-    pub(crate) async fn check_moved(&self, node: &wire::Node, deadline: Instant) -> Result<(), ServeError> {
+    pub(crate) async fn check_moved(
+        &self,
+        node: &wire::Node,
+        deadline: Instant,
+    ) -> Result<(), MemberCheckError> {
         self.check_reachable(node, deadline).await?;
         let directory = self.router.directory();
         let id = NodeId(node.id);
@@ -98,10 +127,10 @@ impl NodeContext {
             && let Ok(at_new) = self.router.release_at(id, &node.peer_address).await
             && at_old.start != at_new.start
         {
-            return Err(ServeError::Rejected(format!(
+            return Err(MemberCheckError::Other(ServeError::Rejected(format!(
                 "{id} is running twice, at {} and at {}. Stop the copy, then retry",
                 known.peer_address, node.peer_address
-            )));
+            ))));
         }
         Ok(())
     }

@@ -15,7 +15,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::plan::{BalancerView, Plan};
 use crate::node::router::Router;
-use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
@@ -317,7 +317,7 @@ impl Round<'_> {
     async fn close_days(&mut self, shard: &ShardEntry) {
         let Some(through) = self.directory.closed_through else { return };
         let group = GroupId(shard.group);
-        let date = match self.call(group, &PeerRequest::Read(ShardQuestion::BusinessDate)).await {
+        let date = match self.call(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
             Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
             Err(error) => {
                 self.steps.push(format!("shard {}: {error}", shard.group));

@@ -13,7 +13,7 @@
 
 use crate::error::ServeError;
 use crate::node::router::Router;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::ShardQuery;
 use crate::shard::copy_start::CopyStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::reads::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
@@ -193,7 +193,7 @@ async fn fetch_segment(
     let mut segment = Vec::new();
     loop {
         let request = wire::SegmentPieceRequest { number, offset: segment.len() as u64 };
-        let query = ShardQuestion::SegmentPiece(request);
+        let query = ShardQuery::SegmentPiece(request);
         let mut chunk = router.query_replica(replica, group, &query, Instant::now() + CHUNK_TIMEOUT).await?;
         if chunk.len() <= SEGMENT_HEAD_BYTES {
             return Err(malformed());
@@ -382,7 +382,7 @@ impl<'a> RemoteSnapshot<'a> {
         let mut first = loop {
             let chunk_deadline = Instant::now() + CHUNK_TIMEOUT;
             match router
-                .query_replica(replica, group, &ShardQuestion::StateSnapshotPiece(request), chunk_deadline)
+                .query_replica(replica, group, &ShardQuery::StateSnapshotPiece(request), chunk_deadline)
                 .await
             {
                 Ok(first) if first.len() > STATE_SNAPSHOT_HEAD_BYTES => break first,
@@ -401,7 +401,7 @@ impl<'a> RemoteSnapshot<'a> {
     /// Fetches up to `bytes` bytes at an offset.
     async fn fetch_chunk(&self, offset: u64, bytes: u64) -> io::Result<Bytes> {
         let (term, index) = self.position;
-        let query = ShardQuestion::StateSnapshotPiece(wire::ImagePieceRequest {
+        let query = ShardQuery::StateSnapshotPiece(wire::ImagePieceRequest {
             at_least: 0,
             offset,
             term,

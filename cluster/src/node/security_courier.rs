@@ -10,7 +10,7 @@
 use super::router::Router;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::Owner;
@@ -126,7 +126,7 @@ async fn replies_from(
     operations: &[AgreementOrder],
     deadline: Instant,
 ) -> Result<Vec<AgreementOrder>, ServeError> {
-    let request = PeerRequest::Read(ShardQuestion::SecurityReplies(encode(operations)));
+    let request = PeerRequest::Read(ShardQuery::SecurityReplies(encode(operations)));
     let response = Arc::new(Caller::cluster()).scope(router.request(group, &request, deadline)).await?;
     let Ok(AgreementCommand::Orders(replies)) = AgreementCommand::decode(&response.bytes) else {
         return Err(ServeError::Unavailable("a shard returned malformed security messages".to_owned()));

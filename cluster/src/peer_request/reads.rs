@@ -27,17 +27,17 @@ enum QueryCost {
 
 /// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
 macro_rules! queries {
-    ($($(#[$doc:meta])* $pace:ident $name:ident $(($asked:ident: $message:ty))? $(= $number:literal)?;)*) => {
+    ($($(#[$doc:meta])* $pace:ident $name:ident $(($request:ident: $message:ty))? $(= $number:literal)?;)*) => {
         /// A read-only query to a shard.
         #[derive(Clone, PartialEq, Debug)]
-        pub enum ShardQuestion {
+        pub enum ShardQuery {
             $($(#[$doc])* $name $(($message))?,)*
         }
 
         /// The query numbers of protocol 3.
         const NUMBERS: &[(u8, &str)] = &[$($(($number, stringify!($name)),)?)*];
 
-        impl ShardQuestion {
+        impl ShardQuery {
             /// Returns whether the query is slow on a large book.
             pub(crate) fn takes_long(&self) -> bool {
                 let pace = match self {
@@ -62,8 +62,8 @@ macro_rules! queries {
 
             fn put_message(&self, bytes: &mut BytesMut) {
                 match self {
-                    $(Self::$name $(($asked))? => {
-                        $($asked.encode(bytes).expect("a growable buffer cannot run out of capacity");)?
+                    $(Self::$name $(($request))? => {
+                        $($request.encode(bytes).expect("a growable buffer cannot run out of capacity");)?
                     })*
                 }
             }
@@ -123,7 +123,7 @@ queries! {
     /// Recomputes the ledger's totals. Returns [`wire::MemberAudit`].
     Long Audit = 75;
     /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
-    /// can be compared under load. Earlier releases treat it as [`ShardQuestion::Audit`].
+    /// can be compared under load. Earlier releases treat it as [`ShardQuery::Audit`].
     Long AuditBehind(index: u64);
     /// Sums sealed history in preparation for later audits. This is slow but blocks no commands. The response
     /// is empty.
@@ -207,7 +207,7 @@ queries! {
     Long BackupPiece(asked: wire::BackupPieceRequest) = 114;
 }
 
-impl ShardQuestion {
+impl ShardQuery {
     /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
     /// by name, and the node rejects it.
     pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
@@ -259,25 +259,25 @@ mod tests {
         let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
         let encoded_ids = ids.encode_to_vec();
         for (query, number, message) in [
-            (ShardQuestion::Accounts(ids.clone()), 64_u8, encoded_ids.clone()),
-            (ShardQuestion::Verdicts(ids), 76, encoded_ids),
-            (ShardQuestion::Totals, 73, Vec::new()),
-            (ShardQuestion::Archive(wire::ArchiveRequest { before: 7 }), 91, vec![8, 14]),
-            (ShardQuestion::AuditBehind(7), 75, vec![7, 0, 0, 0, 0, 0, 0, 0]),
+            (ShardQuery::Accounts(ids.clone()), 64_u8, encoded_ids.clone()),
+            (ShardQuery::Verdicts(ids), 76, encoded_ids),
+            (ShardQuery::Totals, 73, Vec::new()),
+            (ShardQuery::Archive(wire::ArchiveRequest { before: 7 }), 91, vec![8, 14]),
+            (ShardQuery::AuditBehind(7), 75, vec![7, 0, 0, 0, 0, 0, 0, 0]),
         ] {
             let mut bytes = BytesMut::new();
             query.encode(BY_NAME_SINCE - 1, &mut bytes);
             assert_eq!((bytes[0], &bytes[1..]), (number, &message[..]), "{query:?}");
-            assert_eq!(ShardQuestion::decode(number, Bytes::from(message)), Ok(query));
+            assert_eq!(ShardQuery::decode(number, Bytes::from(message)), Ok(query));
         }
         assert_eq!(NUMBERS.len(), 33, "new queries must not be given a number");
         let mut bytes = BytesMut::new();
-        ShardQuestion::Portfolio.encode(BY_NAME_SINCE, &mut bytes);
+        ShardQuery::Portfolio.encode(BY_NAME_SINCE, &mut bytes);
         assert_eq!(&bytes[..], b"\x24\x09Portfolio");
         assert_eq!(
-            ShardQuestion::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),
+            ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x05Alien")),
             Err("unknown query name Alien".to_owned())
         );
-        assert!(ShardQuestion::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
+        assert!(ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
     }
 }

@@ -14,6 +14,7 @@ pub(crate) mod cut;
 pub(crate) mod grants;
 mod id_homes;
 mod quotas;
+mod settlement;
 mod source;
 pub mod split_command;
 mod target;
@@ -42,7 +43,7 @@ use fen_api::replies;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
 use fen_book::command::kind;
 use fen_book::purpose::PaymentStep;
-use fen_book::reversal::takes_back;
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{
     Account, AccountId, Behaviour, ChainEnd, Code, Command, CreateTransferStatus as Status, LedgerCode,
     Outcome, Reply, TIMESTAMP_MAX, Timestamp, Transfer, TransferFlags, TransferId,
@@ -150,7 +151,7 @@ impl ShardLedger {
                 self.number, self.behaviour_max
             )));
         }
-        self.shard.behave(Behaviour::new(version));
+        self.shard.set_behaviour(Behaviour::new(version));
         Ok(())
     }
 
@@ -271,7 +272,7 @@ impl ShardLedger {
             if self.behaviour() < time::NOT_IN_DIGEST_SINCE {
                 hasher.update(self.pace.proposed.to_le_bytes());
             }
-            hasher.update(self.shard.book().callers_told().name.as_bytes());
+            hasher.update(self.shard.book().recorded_callers().name.as_bytes());
         }
         if !self.grants.is_empty() {
             hasher.update(serde_json::to_vec(&self.grants).unwrap_or_default());
@@ -382,7 +383,8 @@ impl ShardLedger {
 
     /// Assigns a timestamp to a command and applies it to the book.
     fn post(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
-        let timestamps = u64::try_from(self.shard.book().stamp_count(command)).map_err(io::Error::other)?;
+        let timestamps =
+            u64::try_from(self.shard.book().timestamp_count(command)).map_err(io::Error::other)?;
         let clock = self.shard.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
         let time = if self.behaviour() >= time::SINCE {
@@ -426,11 +428,11 @@ impl ShardLedger {
         let is_immediate = |requested: &Transfer| !requested.flags.contains(TransferFlags::PENDING);
         let steps = parts.filter(|(_, requested)| is_immediate(requested)).filter_map(|(id, requested)| {
             // A reversal is identified by its id, regardless of the flags that it carries in transit.
-            Some((id, PaymentStep::TakesBack(takes_back(requested)?)))
+            Some((id, PaymentStep::TakesBack(reversed_payment_id(requested)?)))
         });
         let steps: BTreeMap<TransferId, PaymentStep> = steps.collect();
         if !steps.is_empty() {
-            self.shard.takes_steps(steps);
+            self.shard.set_payment_steps(steps);
         }
     }
 
@@ -444,9 +446,9 @@ impl ShardLedger {
         if due.is_empty() {
             return self.post_transfers(proposed_time_ns, events);
         }
-        self.shard.pays_what_is_due(due);
+        self.shard.set_claim_payments(due);
         let outcomes = self.post_transfers(proposed_time_ns, events);
-        self.shard.pays_what_is_due(BTreeSet::new());
+        self.shard.set_claim_payments(BTreeSet::new());
         outcomes
     }
 
@@ -463,7 +465,7 @@ impl ShardLedger {
         loop {
             let pendings = self.shard.book().pendings();
             let is_taken = |(end, outcome): (&Transfer, &Outcome<Status>)| {
-                outcome.status.tells_of_the_id() && pendings.get(end.pending_id).is_some()
+                outcome.status.means_id_is_used() && pendings.get(end.pending_id).is_some()
             };
             let taken: Vec<bool> = ends.iter().zip(&outcomes).map(is_taken).collect();
             let mut retries: Vec<Transfer> = Vec::new();

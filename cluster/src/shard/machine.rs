@@ -306,7 +306,7 @@ impl ShardMachine {
             }
             let failures = self.failures.skips_for(entry, number);
             for item in failures.iter().filter_map(quarantined_item) {
-                self.books.shard_mut().set_aside_in_day_end(item);
+                self.books.shard_mut().quarantine_day_end_task(item);
             }
             let is_skipped = failures.iter().any(|failures| failures.set_aside.is_none());
             let response = if is_skipped { Bytes::new() } else { self.apply_command(timestamp, command)? };
@@ -442,7 +442,7 @@ pub(crate) fn read_books(
         }
         unknown => Err(format!("table {unknown} is unknown to this release")),
     };
-    let restored = Shard::restore_beside(store, journal.clone(), &mut restore_page);
+    let restored = Shard::restore_with_other_tables(store, journal.clone(), &mut restore_page);
     let shard = restored.map_err(|error| {
         if matches!(error, LedgerError::Damaged(_)) {
             CorruptionError::error(error)

@@ -19,7 +19,7 @@ mod security;
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::books::cut::{CutContent, sum_by_ledger};
 use crate::shard::cross_shard_transfer::steps::LegDecision;
@@ -114,67 +114,67 @@ impl Proposer {
 impl ShardReader<'_> {
     /// Dispatches a query. Each arm is boxed, because a single future covering all of them is so large that
     /// it takes a fifth of this crate's compile time.
-    fn dispatch(&self, read: ShardQuestion) -> BoxFuture<'_, Result<Bytes, ServeError>> {
+    fn dispatch(&self, read: ShardQuery) -> BoxFuture<'_, Result<Bytes, ServeError>> {
         match read {
-            ShardQuestion::Accounts(ids) => self.accounts(ids).boxed(),
-            ShardQuestion::Transfers(ids) => self.transfers(ids).boxed(),
-            ShardQuestion::AccountTransfers(filter) => self.account_transfers(filter).boxed(),
-            ShardQuestion::Balances(filter) => self.balances(filter).boxed(),
-            ShardQuestion::Positions(ids) => self.positions(ids).boxed(),
-            ShardQuestion::ReservedFor(ids) => self.reserved_for(ids).boxed(),
-            ShardQuestion::QueryAccounts(filter) => self.query_accounts(filter).boxed(),
-            ShardQuestion::QueryTransfers(filter) => self.query_transfers(filter).boxed(),
-            ShardQuestion::Loans(ids) => self.loans(ids).boxed(),
-            ShardQuestion::Report(line) => self.report(line).boxed(),
-            ShardQuestion::ReceivablePayments => self.receivable_payments().boxed(),
-            ShardQuestion::SecurityReplies(command) => self.security_replies(command).boxed(),
-            ShardQuestion::LoansHere(ids) => self.loans_here(ids).boxed(),
-            ShardQuestion::LoanIdState(ids) => self.id_state(IdKind::Loan, ids).boxed(),
-            ShardQuestion::ReceivableIdState(ids) => self.id_state(IdKind::Receivable, ids).boxed(),
-            ShardQuestion::DecisionIdState(ids) => self.id_state(IdKind::Decision, ids).boxed(),
-            ShardQuestion::LocateIds(query) => self.locate_ids(query).boxed(),
-            ShardQuestion::UnrecordedIds(page) => self.unrecorded_ids(page).boxed(),
-            ShardQuestion::LoansOf(ids) => self.loans_of(ids).boxed(),
-            ShardQuestion::Verdicts(ids) => self.verdicts(ids).boxed(),
-            ShardQuestion::Moved(query) => self.moved(query).boxed(),
-            ShardQuestion::Totals => self.read_encoded(|machine| totals(machine.books())).boxed(),
-            ShardQuestion::Audit => self.audit(None).boxed(),
-            ShardQuestion::AuditBehind(index) => self.audit(Some(index)).boxed(),
-            ShardQuestion::AuditHistory => self.audit_history().boxed(),
-            ShardQuestion::AuditLives(request) => {
+            ShardQuery::Accounts(ids) => self.accounts(ids).boxed(),
+            ShardQuery::Transfers(ids) => self.transfers(ids).boxed(),
+            ShardQuery::AccountTransfers(filter) => self.account_transfers(filter).boxed(),
+            ShardQuery::Balances(filter) => self.balances(filter).boxed(),
+            ShardQuery::Positions(ids) => self.positions(ids).boxed(),
+            ShardQuery::ReservedFor(ids) => self.reserved_for(ids).boxed(),
+            ShardQuery::QueryAccounts(filter) => self.query_accounts(filter).boxed(),
+            ShardQuery::QueryTransfers(filter) => self.query_transfers(filter).boxed(),
+            ShardQuery::Loans(ids) => self.loans(ids).boxed(),
+            ShardQuery::Report(line) => self.report(line).boxed(),
+            ShardQuery::ReceivablePayments => self.receivable_payments().boxed(),
+            ShardQuery::SecurityReplies(command) => self.security_replies(command).boxed(),
+            ShardQuery::LoansHere(ids) => self.loans_here(ids).boxed(),
+            ShardQuery::LoanIdState(ids) => self.id_state(IdKind::Loan, ids).boxed(),
+            ShardQuery::ReceivableIdState(ids) => self.id_state(IdKind::Receivable, ids).boxed(),
+            ShardQuery::DecisionIdState(ids) => self.id_state(IdKind::Decision, ids).boxed(),
+            ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
+            ShardQuery::UnrecordedIds(page) => self.unrecorded_ids(page).boxed(),
+            ShardQuery::LoansOf(ids) => self.loans_of(ids).boxed(),
+            ShardQuery::Verdicts(ids) => self.verdicts(ids).boxed(),
+            ShardQuery::Moved(query) => self.moved(query).boxed(),
+            ShardQuery::Totals => self.read_encoded(|machine| totals(machine.books())).boxed(),
+            ShardQuery::Audit => self.audit(None).boxed(),
+            ShardQuery::AuditBehind(index) => self.audit(Some(index)).boxed(),
+            ShardQuery::AuditHistory => self.audit_history().boxed(),
+            ShardQuery::AuditLives(request) => {
                 self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
-            ShardQuestion::BusinessDate => self.business_date().boxed(),
-            ShardQuestion::CopiedAt => self.copied_at().boxed(),
-            ShardQuestion::Statement(request) => self.statement(request).boxed(),
-            ShardQuestion::LoanStatement(request) => self.loan_statement(request).boxed(),
-            ShardQuestion::AskedBy(ids) => self.submitted_by(ids).boxed(),
-            ShardQuestion::OpenedBy(ids) => self.opened_by(ids).boxed(),
-            ShardQuestion::AllowedToday(person) => self.allowed_today(person).boxed(),
-            ShardQuestion::Details(orders) => self.details(orders).boxed(),
-            ShardQuestion::Reservations(ids) => self.reservations(ids).boxed(),
-            ShardQuestion::Authorisation(preview) => self.authorisation(preview).boxed(),
-            ShardQuestion::GeneralLedger(request) => self.general_ledger(request).boxed(),
-            ShardQuestion::AccountsAtCut(request) => self.at_cut(request, CutContent::Accounts).boxed(),
-            ShardQuestion::GeneralLedgerAtCut(request) => self.at_cut(request, CutContent::Lines).boxed(),
-            ShardQuestion::TotalsAtCut(request) => self.at_cut(request, CutContent::Totals).boxed(),
-            ShardQuestion::PayeeSides(request) => self.payee_sides(request).boxed(),
-            ShardQuestion::Portfolio => self.portfolio().boxed(),
-            ShardQuestion::DayEndStatus => self.day_end_status().boxed(),
-            ShardQuestion::Feed(request) => self.feed(request).boxed(),
-            ShardQuestion::Clearing => self.clearing().boxed(),
-            ShardQuestion::SearchTransfers(search) => self.search_transfers(search).boxed(),
-            ShardQuestion::SearchAccounts(search) => self.search_accounts(search).boxed(),
-            ShardQuestion::Turnover(request) => self.turnover(request).boxed(),
-            ShardQuestion::Export(request) => self.export(request).boxed(),
-            ShardQuestion::Head(request) => self.head(request).boxed(),
-            ShardQuestion::Inclusion(request) => self.inclusion(request).boxed(),
-            ShardQuestion::Consistency(request) => self.consistency(request).boxed(),
-            ShardQuestion::Archive(request) => self.archive(request.before, None).boxed(),
-            ShardQuestion::ArchiveTo(request) => self.archive(request.before, Some(request.to)).boxed(),
-            ShardQuestion::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
-            ShardQuestion::SegmentPiece(request) => self.segment_chunk(request).boxed(),
-            ShardQuestion::BackupPiece(request) => self.backup_piece(request).boxed(),
+            ShardQuery::BusinessDate => self.business_date().boxed(),
+            ShardQuery::CopiedAt => self.copied_at().boxed(),
+            ShardQuery::Statement(request) => self.statement(request).boxed(),
+            ShardQuery::LoanStatement(request) => self.loan_statement(request).boxed(),
+            ShardQuery::AskedBy(ids) => self.submitted_by(ids).boxed(),
+            ShardQuery::OpenedBy(ids) => self.opened_by(ids).boxed(),
+            ShardQuery::AllowedToday(person) => self.allowed_today(person).boxed(),
+            ShardQuery::Details(orders) => self.details(orders).boxed(),
+            ShardQuery::Reservations(ids) => self.reservations(ids).boxed(),
+            ShardQuery::Authorisation(preview) => self.authorisation(preview).boxed(),
+            ShardQuery::GeneralLedger(request) => self.general_ledger(request).boxed(),
+            ShardQuery::AccountsAtCut(request) => self.at_cut(request, CutContent::Accounts).boxed(),
+            ShardQuery::GeneralLedgerAtCut(request) => self.at_cut(request, CutContent::Lines).boxed(),
+            ShardQuery::TotalsAtCut(request) => self.at_cut(request, CutContent::Totals).boxed(),
+            ShardQuery::PayeeSides(request) => self.payee_sides(request).boxed(),
+            ShardQuery::Portfolio => self.portfolio().boxed(),
+            ShardQuery::DayEndStatus => self.day_end_status().boxed(),
+            ShardQuery::Feed(request) => self.feed(request).boxed(),
+            ShardQuery::Clearing => self.clearing().boxed(),
+            ShardQuery::SearchTransfers(search) => self.search_transfers(search).boxed(),
+            ShardQuery::SearchAccounts(search) => self.search_accounts(search).boxed(),
+            ShardQuery::Turnover(request) => self.turnover(request).boxed(),
+            ShardQuery::Export(request) => self.export(request).boxed(),
+            ShardQuery::Head(request) => self.head(request).boxed(),
+            ShardQuery::Inclusion(request) => self.inclusion(request).boxed(),
+            ShardQuery::Consistency(request) => self.consistency(request).boxed(),
+            ShardQuery::Archive(request) => self.archive(request.before, None).boxed(),
+            ShardQuery::ArchiveTo(request) => self.archive(request.before, Some(request.to)).boxed(),
+            ShardQuery::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
+            ShardQuery::SegmentPiece(request) => self.segment_chunk(request).boxed(),
+            ShardQuery::BackupPiece(request) => self.backup_piece(request).boxed(),
         }
     }
 
@@ -188,7 +188,7 @@ impl ShardReader<'_> {
 
     async fn receivable_payments(&self) -> Result<Bytes, ServeError> {
         let payments = |book: &Book| {
-            let mut payments = book.rest_payments(PAYMENTS_MAX);
+            let mut payments = book.remainder_payments(PAYMENTS_MAX);
             payments.extend(book.receivable_payments(PAYMENTS_MAX));
             payments
         };
@@ -326,7 +326,7 @@ impl ShardReader<'_> {
                 position.account = books.account_view(position.account);
                 // Omit reservations that another shard decides; that shard reports them.
                 let pendings = books.shard().book().pendings();
-                let is_decided_here = |id| pendings.get(id).is_some_and(|pending| pendings.decides(pending));
+                let is_decided_here = |id| pendings.get(id).is_some_and(|pending| pendings.owns(pending));
                 position.pendings.retain(|open| is_decided_here(open.id));
                 Some(position)
             };

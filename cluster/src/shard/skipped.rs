@@ -17,7 +17,7 @@ use crate::entry_batch::PackedCommand;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use data_encoding::HEXLOWER;
-use fen_book::{Book, Command, DayEndItem};
+use fen_book::{Book, Command, DayEndTask};
 use fen_ledger::skipped::op;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -65,9 +65,13 @@ impl FailedCommand {
         let op = op_name(packed).to_owned();
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
-        let item = book.day_end_item().filter(|_| op == "day_end").map(|item| {
+        let item = book.day_end_task().filter(|_| op == "day_end").map(|item| {
             let (kind, index) = item.parts();
-            QuarantinedItem { kind: kind.to_owned(), place: index, id: book.id_of(item).to_string() }
+            QuarantinedItem {
+                kind: kind.to_owned(),
+                place: index,
+                id: book.day_end_task_id(item).to_string(),
+            }
         });
         Self {
             entry,
@@ -210,9 +214,9 @@ impl ShardFailures {
 }
 
 /// Returns the end-of-day item that a listed command omits.
-pub(crate) fn quarantined_item(listed: &FailedCommand) -> Option<DayEndItem> {
+pub(crate) fn quarantined_item(listed: &FailedCommand) -> Option<DayEndTask> {
     let set_aside = listed.set_aside.as_ref()?;
-    DayEndItem::from_parts(&set_aside.kind, set_aside.place)
+    DayEndTask::from_parts(&set_aside.kind, set_aside.place)
 }
 
 /// The failed commands of all shards on a node. Clones share state.

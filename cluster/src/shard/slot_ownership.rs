@@ -50,7 +50,7 @@ pub(crate) struct ShardSplit {
 impl ShardSplit {
     /// Returns the position at which the shard's change feed starts.
     pub(crate) fn position(&self) -> FeedPosition {
-        FeedPosition::behind(self.records, self.accounts, Timestamp::new(self.last_stamp))
+        FeedPosition::after(self.records, self.accounts, Timestamp::new(self.last_stamp))
     }
 }
 

@@ -51,7 +51,7 @@ impl SettledSum {
     /// own id. For reservations, it is a post on the source, and a leg or the post of a pending leg on the
     /// target.
     pub(crate) fn add_record(&mut self, record: &Transfer, is_source: bool) {
-        if record.flags.intersects(TransferFlags::ELSEWHERE) {
+        if record.flags.intersects(TransferFlags::CROSS_SHARD) {
             return self.add(record.id, record.amount);
         }
         let posts = record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);

@@ -90,8 +90,9 @@ async fn send_supported(twins: &mut Twins, mut request: Request) -> Result<(), S
         return Ok(());
     }
     if let (Request::Transfers(events), Ok(statuses)) = (&mut request, &mut sharded) {
-        let is_supported =
-            |status: &String| CreateTransferStatus::OF_SEVERAL_SHARDS.iter().all(|one| one.name() != status);
+        let is_supported = |status: &String| {
+            CreateTransferStatus::MULTI_SHARD_REJECTIONS.iter().all(|one| one.name() != status)
+        };
         let mut supported = statuses.iter().map(is_supported);
         events.retain(|_| supported.next().unwrap());
         statuses.retain(is_supported);

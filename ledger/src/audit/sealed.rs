@@ -55,7 +55,7 @@ impl Accounts {
 impl Shard {
     /// Returns the range that an audit can sum off this shard's thread, given the number of accounts that it
     /// already knows.
-    pub fn audit_place(&self, known_accounts: usize) -> AuditPosition {
+    pub fn audit_position(&self, known_accounts: usize) -> AuditPosition {
         let accounts = self.book().accounts();
         let slots = (known_accounts..accounts.len()).map(|slot| u32::try_from(slot).unwrap_or(u32::MAX));
         let new_accounts = slots.map(|slot| accounts.read(AccountSlot::new(slot)).id).collect();
@@ -82,7 +82,7 @@ impl SealedAudit {
     /// Sums the records sealed before a position and verifies their files. For a long history this takes
     /// minutes, on low-priority threads. Returns whether enough may have been added in the meantime to
     /// justify another round.
-    pub fn add_up(&mut self, position: &AuditPosition) -> bool {
+    pub fn sum_until(&mut self, position: &AuditPosition) -> bool {
         self.accounts.extend(&position.new_accounts);
         let (first, journal) = (self.next, Arc::clone(&self.journal));
         let is_large = position.below.get().saturating_sub(first.get()) > REMAINING_RECORDS_MAX;
@@ -134,7 +134,7 @@ impl SealedAudit {
     /// Adds the newer records and compares the shard with the totals, without refolding its loans. Blocks the
     /// shard's commands.
     pub fn finish(&mut self, shard: &Shard) -> Audit {
-        let position = shard.audit_place(self.known_accounts());
+        let position = shard.audit_position(self.known_accounts());
         self.accounts.extend(&position.new_accounts);
         self.count(position.below);
         // The book's tail is added for this call only and undone afterwards.

@@ -86,7 +86,7 @@ pub(super) fn by_value(
         return Ok(None);
     }
     // An entry with a future value date may have been booked at any earlier time.
-    let value_dates = history.look(move |book| book.said_value_dates(Some(account_id)))?;
+    let value_dates = history.look(move |book| book.explicit_value_dates(Some(account_id)))?;
     let scan_from = if value_dates.values().any(|on| *on >= first) {
         BusinessDate::new(Day::MIN.number())
     } else {
@@ -136,6 +136,6 @@ pub(super) fn by_value(
     });
     let lines: Vec<StatementLine> = lines.collect();
     let next = lines.last().filter(|_| has_more);
-    let next = next.map(|last| Cursor::behind(account_id, request.direction, last));
+    let next = next.map(|last| Cursor::after(account_id, request.direction, last));
     Ok(Some(Statement { account, opening, closing, lines, next, faults: dedup_messages(errors) }))
 }

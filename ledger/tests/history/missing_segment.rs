@@ -23,7 +23,7 @@ fn reports_missing_segment<T: AsRef<str>>(errors: &[T]) -> bool {
 
 fn check_search(world: &World, search: &TransferSearch) {
     let available = |(number, (transfer, _)): (usize, &(Transfer, [u128; 3]))| {
-        (!MISSING_RECORDS.contains(&number) && search.finds(transfer)).then_some(*transfer)
+        (!MISSING_RECORDS.contains(&number) && search.matches(transfer)).then_some(*transfer)
     };
     let expected: Vec<Transfer> = world.posted.iter().enumerate().filter_map(available).collect();
     let found = world.ledger.search_transfers(search).unwrap();

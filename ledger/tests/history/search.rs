@@ -9,7 +9,7 @@ use fen_ledger::{
 
 fn check(world: &World, search: &TransferSearch) {
     let all = world.posted.iter().map(|(transfer, _)| transfer);
-    let mut matching: Vec<&Transfer> = all.filter(|transfer| search.finds(transfer)).collect();
+    let mut matching: Vec<&Transfer> = all.filter(|transfer| search.matches(transfer)).collect();
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
         if direction == Direction::NewestFirst {
             matching.reverse();
@@ -84,7 +84,7 @@ fn searches_match_a_full_scan() {
     let busy: Bounds<Amount> = (Amount::new(350_000)..=Amount::MAX).into();
     let search = AccountSearch { credits_posted: busy, limit: 50, ..AccountSearch::default() };
     let expected: Vec<Account> =
-        accounts.iter().filter(|account| search.finds(account)).take(50).copied().collect();
+        accounts.iter().filter(|account| search.matches(account)).take(50).copied().collect();
     assert_eq!(world.ledger.search_accounts(&search).unwrap(), expected);
     let search = AccountSearch {
         id: (AccountId::new(100)..=AccountId::new(120)).into(),

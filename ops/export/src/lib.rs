@@ -238,11 +238,11 @@ impl Selection {
         let token = Token::from_environment().map_err(ExportError::Usage)?;
         let security = directory.map(|directory| match token {
             Some(_) => ClientSecurity::for_token(directory, fen_net::NODES_NAME),
-            None => ClientSecurity::in_folder(directory, fen_net::NODES_NAME),
+            None => ClientSecurity::from_directory(directory, fen_net::NODES_NAME),
         });
         let security = security.transpose().map_err(ExportError::Unreachable)?;
         let options = ClientOptions { patience: PAGE_TIMEOUT, attempt: ATTEMPT_TIMEOUT, security };
-        let connect = || Client::bearing(token.clone(), &self.books.endpoint, options.clone());
+        let connect = || Client::with_token(token.clone(), &self.books.endpoint, options.clone());
         let network =
             Network::reach(1, connect).map_err(|error: ClientError| ConnectionError::from(error))?;
         Ok(Box::new(network))

@@ -104,7 +104,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
         link(&data.join("journal").join("archive"), to)?;
     }
     let before = ledger
-        .begin_of(BusinessDate::new(arguments.before.number()))
+        .start_of_day(BusinessDate::new(arguments.before.number()))
         .map_err(|error| ledger_stopped(&error))?;
     let bar = crate::progress::items("archive", 0);
     let moved = ledger.archive_before(before, |_| bar.inc(1));

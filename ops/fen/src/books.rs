@@ -44,13 +44,16 @@ pub(crate) fn cluster_with_snapshot_reads(
     timeout: Duration,
 ) -> Result<Network, Failure> {
     let options = reach.options_with_timeout(timeout)?;
-    let connect =
-        || reach.connect(options.clone()).map(|client| client.telling_age(warn_stale).with_snapshot_reads());
+    let connect = || {
+        reach
+            .connect(options.clone())
+            .map(|client| client.with_stale_callback(warn_stale).with_snapshot_reads())
+    };
     Network::reach(1, connect).map_err(crate::connect::failure)
 }
 
 fn network(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
-    let connect = || reach.connect(options.clone()).map(|client| client.telling_age(warn_stale));
+    let connect = || reach.connect(options.clone()).map(|client| client.with_stale_callback(warn_stale));
     Network::reach(1, connect).map_err(crate::connect::failure)
 }
 

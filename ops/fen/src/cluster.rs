@@ -368,7 +368,7 @@ async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<boo
     // target first.
     if let Some(node) = status.nodes.iter().find(|node| node.id == to)
         && let Ok(health) = reach.probe_client(&node.client_address).map_err(failure)?.health().await
-        && let Some(reason) = fen_api::cluster_status::stop_of(&health, group)
+        && let Some(reason) = fen_api::cluster_status::stop_reason(&health, group)
     {
         return Err(Failure::rejected(format!("node {to} cannot become the leader: {reason}")));
     }
@@ -395,7 +395,7 @@ async fn bootstrap(
     addresses.dedup();
     let probe = Client::new(&addresses, options.clone())
         .map_err(failure)?
-        .reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
+        .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
     if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
         eprintln!(
             "fen: {error}. The node may still be starting: waiting up to {} s more",

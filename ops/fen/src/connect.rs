@@ -102,9 +102,9 @@ impl ClusterArgs {
 
     /// Creates a client with these options.
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
-        let client = Client::bearing(token()?, &self.endpoint, options)?
-            .reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
-        if let Some(reason) = REASON.get() { client.giving_reason(reason) } else { Ok(client) }
+        let client = Client::with_token(token()?, &self.endpoint, options)?
+            .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
+        if let Some(reason) = REASON.get() { client.with_reason(reason) } else { Ok(client) }
     }
 
     /// Creates a separate client for each address.
@@ -123,7 +123,7 @@ impl ClusterArgs {
         let security = self.certificates.as_deref().map(|dir| security(dir, token.is_some()));
         let security = security.transpose().map_err(ClientError::Setup)?;
         let options = ClientOptions { patience: PROBE_TIMEOUT, attempt: PROBE_TIMEOUT, security };
-        Client::bearing(token, &[address.to_owned()], options)
+        Client::with_token(token, &[address.to_owned()], options)
     }
 
     /// Creates a client with the given timeout, for slow calls.
@@ -145,7 +145,7 @@ fn security(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
     if has_token {
         ClientSecurity::for_token(dir, fen_net::NODES_NAME)
     } else {
-        ClientSecurity::in_folder(dir, fen_net::NODES_NAME)
+        ClientSecurity::from_directory(dir, fen_net::NODES_NAME)
     }
 }
 

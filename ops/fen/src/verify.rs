@@ -64,7 +64,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ledger.loan_findings().map_err(|error| ledger_stopped(&error))?.iter().map(ToString::to_string),
     );
     let seconds = started_at.elapsed().as_secs_f64();
-    let skipped: Vec<SkippedCommandReport> = ledger.passed_over().into_iter().map(skipped_command).collect();
+    let skipped: Vec<SkippedCommandReport> =
+        ledger.skipped_commands().into_iter().map(skipped_command).collect();
     let report = VerifyReport { audit: &audit, notes: &notes, skipped: &skipped, digest: &digest, seconds };
     print_stdout(&if json {
         report.json(&[])?
@@ -84,7 +85,7 @@ fn describe_invalid_entry(entry: &MalformedEntry) -> String {
 }
 
 fn skipped_command(command: SkippedCommand) -> SkippedCommandReport {
-    let set_aside = command.set_aside.map(|(item, id)| format!("{} {id}", item.parts().0));
+    let set_aside = command.quarantined.map(|(task, id)| format!("{} {id}", task.parts().0));
     SkippedCommandReport {
         shard: None,
         entry: command.entry,

@@ -153,7 +153,7 @@ impl Bank {
 
     fn client_at(&self, address: &str, name: &str) -> Client {
         let directory = self.nodes.directory().join(name);
-        client(address, ClientSecurity::in_folder(&directory, fen_net::NODES_NAME).unwrap())
+        client(address, ClientSecurity::from_directory(&directory, fen_net::NODES_NAME).unwrap())
     }
 
     pub(crate) async fn access_request(&self, name: &str, request: &Request) -> Result<AccessReply, String> {
@@ -178,7 +178,7 @@ impl Bank {
             };
             self.access_request("root", &Request::Order(order)).await.unwrap();
         }
-        let security = ClientSecurity::in_folder(&directory, fen_net::NODES_NAME).unwrap();
+        let security = ClientSecurity::from_directory(&directory, fen_net::NODES_NAME).unwrap();
         let user = User {
             client: client(&self.address, security.clone()),
             security,
@@ -207,14 +207,16 @@ impl Bank {
 
     /// Runs `fen` as a user and returns its output, whether or not it succeeds.
     pub(crate) fn fen(&self, name: &str, arguments: &[&str]) -> String {
-        let output = fen()
-            .current_dir(self.nodes.directory())
-            .env("FEN_JSON_ERRORS", "1")
-            .args(arguments)
-            .args(["--endpoint", &self.address, "--certificates", name])
-            .output()
-            .unwrap();
+        let output = self.fen_command(name, arguments).output().unwrap();
         (String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr)).into_owned()
+    }
+
+    /// Builds the command that runs `fen` as a user.
+    pub(crate) fn fen_command(&self, name: &str, arguments: &[&str]) -> std::process::Command {
+        let mut command = fen();
+        command.current_dir(self.nodes.directory()).env("FEN_JSON_ERRORS", "1").args(arguments);
+        command.args(["--endpoint", &self.address, "--certificates", name]);
+        command
     }
 
     /// Runs `fen exec` as a user and returns its replies.

@@ -205,7 +205,7 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
     }
     let texts =
         wire::TextsPiece { key: records::halves(key), content: vec![b'x'; 9], size: 9, ..Default::default() };
-    let reply = teller.keep_texts(&texts).await;
+    let reply = teller.store_texts(&texts).await;
     assert!(matches!(reply, Err(ClientError::Refused(_))), "{reply:?}");
     bank.fen("rel", &["batch", "run"]);
     assert!(bank.fen("bo", &["account", "1002"]).contains("100,010.00"), "{submitted}");

@@ -3,13 +3,16 @@
 //! from the code: `cluster/access/tests/rights.txt`.
 //!
 //! A new operation does not compile until it has a request ([`requests`]), and fails until it has a line in
-//! the table. [`random`] sends random requests under random grants.
+//! the table. [`random`] sends random requests under random grants. `wording` sends every request with
+//! and without messages.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod calls;
 mod random;
 mod requests;
+#[cfg(debug_assertions)]
+mod wording;
 
 use crate::bank::{Bank, CNY, USD};
 

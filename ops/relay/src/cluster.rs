@@ -20,12 +20,13 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
     };
     let security = config.certificates.as_deref().map(|dir| match &token {
         Some(_) => ClientSecurity::for_token(dir, fen_net::NODES_NAME),
-        None => ClientSecurity::in_folder(dir, fen_net::NODES_NAME),
+        None => ClientSecurity::from_directory(dir, fen_net::NODES_NAME),
     });
     let security =
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
     let options = ClientOptions { patience: REQUEST_TIMEOUT, attempt: REQUEST_TIMEOUT, security };
-    let client = Client::bearing(token, &config.cluster, options)?.reaching_somebody_within(CONNECT_TIMEOUT);
+    let client =
+        Client::with_token(token, &config.cluster, options)?.with_unreachable_timeout(CONNECT_TIMEOUT);
     let cluster_id = client.status().await?.cluster_id;
     let source = config.source.clone().unwrap_or_else(|| format!("urn:fen:cluster:{cluster_id}"));
     Ok((client, source))

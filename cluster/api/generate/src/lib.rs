@@ -58,8 +58,46 @@ pub fn rust() -> Result<String, GenerateError> {
         "// Made from `proto/fen.proto` by `cargo xtask proto`; change it there.\n\
          /// The hash of the protocol that this was made from.\n\
          pub(super) const MADE_FROM: u64 = {hash:#018x};\n{}",
-        text?
+        with_default_methods(text?)?
     ))
+}
+
+/// Lists the service and the Rust name of each method.
+fn methods(protocol: &Path) -> Result<Vec<(String, String)>, GenerateError> {
+    let mut methods = Vec::new();
+    for service in compile(protocol)?.file.iter().flat_map(|file| &file.service) {
+        for method in &service.method {
+            let mut name = String::new();
+            for character in method.name().chars() {
+                if character.is_ascii_uppercase() && !name.is_empty() {
+                    name.push('_');
+                }
+                name.push(character.to_ascii_lowercase());
+            }
+            methods.push((service.name().to_owned(), name));
+        }
+    }
+    Ok(methods)
+}
+
+/// Gives each server method that release 0.3.0 lacks a default body, so that programs which implement that
+/// release's service traits still compile.
+fn with_default_methods(mut code: String) -> Result<String, GenerateError> {
+    const BODY: &str = r#" {
+            drop(request);
+            Err(tonic::Status::unimplemented("not implemented by this server"))
+        }"#;
+    let released = methods(&api().join("../../compat/0.3.0/fen.proto"))?;
+    for (service, method) in methods(&protocol())?.iter().filter(|method| !released.contains(method)) {
+        let mut end = 0;
+        for marker in [format!("pub trait {service}:"), format!("async fn {method}("), ";".to_owned()] {
+            end += code[end..]
+                .find(marker.as_str())
+                .ok_or_else(|| format!("the generated code lacks `{marker}`"))?;
+        }
+        code.replace_range(end..=end, BODY);
+    }
+    Ok(code)
 }
 
 /// Returns the path of the checked-in `FileDescriptorSet`, which nodes serve through gRPC reflection.

@@ -39,7 +39,7 @@ impl Client {
     }
 
     /// Reports a backup to the first node that responds, for its metrics.
-    pub fn note_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
+    pub fn report_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
         let message = wire::BackupTakenRequest { at_ms, is_checked };
         call!(move self.admin_call, cluster.note_backup(message))
     }

@@ -69,7 +69,7 @@ fn alerts(
     cluster_status: &ClusterStatus,
     disk_soon: Option<u64>,
 ) -> Markup {
-    let problems = cluster_status.troubles();
+    let problems = cluster_status.problems();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
             (message(Severity::Warning, &html! { (messages.not_bootstrapped) }))

@@ -16,7 +16,7 @@ use super::Round;
 use crate::directory::{DirectoryChange, ShardSplit, SplitChange, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::split_command::{SplitCommand, kind};
 use bytes::Bytes;
 use fen_net::NodeId;
@@ -93,7 +93,7 @@ impl Round<'_> {
 
     /// Records the origin of the new shard, from which a standby or a restore reproduces it.
     async fn record_copy(&mut self, group: u32, parent: u32) -> Result<String, ServeError> {
-        let response = self.call(GroupId(group), &PeerRequest::Read(ShardQuestion::CopiedAt)).await?;
+        let response = self.call(GroupId(group), &PeerRequest::Read(ShardQuery::CopiedAt)).await?;
         let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
         let at = at.map_err(|_| ServeError::Unavailable("cannot read the new shard's origin".to_owned()))?;
         self.change(&DirectoryChange::Split { group, change: SplitChange::Copied { parent, at } }).await;

@@ -6,7 +6,7 @@
 
 use super::Router;
 use crate::error::ServeError;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps::{self, PAYEE_CLOSED};
@@ -96,7 +96,7 @@ impl Router {
             }
         }
         let reads = by_shard.into_iter().map(|(group, ids)| async move {
-            let request = PeerRequest::Read(ShardQuestion::Accounts(ids));
+            let request = PeerRequest::Read(ShardQuery::Accounts(ids));
             let response = self.request(group, &request, deadline).await.ok()?;
             peer_request::decode_message::<wire::Accounts>(response.bytes).ok()
         });

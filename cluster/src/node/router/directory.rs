@@ -150,7 +150,7 @@ fn list_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
 
 /// Lists the standing instructions that match a query.
 fn list_standing(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
-    let instructions = batches.standing();
+    let instructions = batches.standing_instructions();
     let selection = if query.of_day { Which::OfDay } else { Which::All };
     let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
     let next_on = if query.after.is_empty() { instructions.next_on() } else { None };
@@ -160,7 +160,7 @@ fn list_standing(batches: &Batches, query: &wire::StandingQuery) -> wire::Standi
             .take(limit)
             .map(instruction_message)
             .collect(),
-        begun: instructions.begun().get(),
+        begun: instructions.last_started_day().get(),
         next_on: next_on.map(BusinessDate::get),
     }
 }

@@ -12,7 +12,7 @@
 use super::Router;
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::ShardQuery;
 use crate::shard::id_entries::{ADVANCE_STAGE, BackfillStage, ByteCode, RecordChange};
 use bytes::Bytes;
 use fen_book::Behaviour;
@@ -93,7 +93,7 @@ impl Router {
         let listed = (group.0, directory.next_shard());
         loop {
             let page = if progress.listed == listed { progress.next_page } else { 0 };
-            let query = ShardQuestion::UnrecordedIds(page);
+            let query = ShardQuery::UnrecordedIds(page);
             let listing = self.query_ids(group, query, Instant::now() + STEP_TIMEOUT).await?;
             if listing.stage != BackfillStage::Pending {
                 return Ok(listing.stage);

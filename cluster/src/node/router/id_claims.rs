@@ -23,7 +23,7 @@ use super::Router;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::ShardQuestion;
+use crate::peer_request::ShardQuery;
 use crate::shard::books::ShardLedger;
 use crate::shard::id_entries::{self, BackfillStage, IdEntry, Presence, Purpose, RecordChange};
 use crate::shard::new_ids::{self, OwnedId};
@@ -184,11 +184,7 @@ impl Router {
         }
         let mut queries = Vec::with_capacity(by_shard.len());
         for (group, probes) in &by_shard {
-            queries.push(self.query_ids(
-                *group,
-                ShardQuestion::LocateIds(id_entries::encode(probes)),
-                deadline,
-            ));
+            queries.push(self.query_ids(*group, ShardQuery::LocateIds(id_entries::encode(probes)), deadline));
         }
         let listings = try_join_all(queries).await?;
         let is_unused =

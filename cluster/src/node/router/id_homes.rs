@@ -4,7 +4,7 @@ use super::Router;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::id_entries::{self, CHANGE_RECORDS, IdEntry, IdListing, Presence, RecordChange};
 use crate::shard::new_ids::{Owner, home_slot};
@@ -88,7 +88,7 @@ impl Router {
     pub(super) async fn query_ids(
         &self,
         group: GroupId,
-        query: ShardQuestion,
+        query: ShardQuery,
         deadline: Instant,
     ) -> Result<IdListing, ServeError> {
         let response = self.request(group, &PeerRequest::Read(query), deadline).await?;

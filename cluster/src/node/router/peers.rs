@@ -7,13 +7,13 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
 use crate::node::access::reauthorise;
-use crate::peer_request::{self, PeerRequest, ShardQuestion};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
 use fen_api::report::NodeReport;
-use fen_net::{NodeId, StreamKind};
+use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, GroupId};
 use std::future::Future;
 use std::pin::Pin;
@@ -35,8 +35,8 @@ impl Router {
         self.links.peer_versions().last_error(node)
     }
 
-    /// Returns the callers that failed this node's identity check, with the reasons.
-    pub fn rejected_peers(&self) -> Vec<(u64, String)> {
+    /// Returns the callers that failed this node's identity check, each with the cause and its message.
+    pub fn rejected_peers(&self) -> Vec<(u64, PeerRejection, String)> {
         self.links.peer_versions().rejected_callers()
     }
 
@@ -68,7 +68,7 @@ impl Router {
 
     /// Returns whether a node's replica of a shard is running and promptly catches up with the leader.
     pub(crate) async fn is_caught_up(&self, node: NodeId, group: GroupId) -> bool {
-        self.request_node(node, group, &PeerRequest::FollowerRead(ShardQuestion::BusinessDate)).await.is_ok()
+        self.request_node(node, group, &PeerRequest::FollowerRead(ShardQuery::BusinessDate)).await.is_ok()
     }
 
     /// Encodes a request for a peer, with the latest log time known to this node.

@@ -99,7 +99,7 @@ impl Router {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer_request::ShardQuestion;
+    use crate::peer_request::ShardQuery;
 
     fn read(name: &str, grants_version: u32) -> AuthorisedRead {
         AuthorisedRead {
@@ -125,7 +125,7 @@ mod tests {
 
     #[test]
     fn reader_survives_the_peer_encoding() {
-        let (reader, request) = (read("service/reports", 3), PeerRequest::Read(ShardQuestion::BusinessDate));
+        let (reader, request) = (read("service/reports", 3), PeerRequest::Read(ShardQuery::BusinessDate));
         let Ok(PeerRequest::OnBehalfOf(context, inner)) = PeerRequest::decode(reader.wrap(&request).encode())
         else {
             panic!("the request has no caller")

@@ -4,7 +4,7 @@
 use super::{RETRY_DELAY, Router};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::proposer::Proposer;
 use bytes::{Buf, Bytes};
 use fen_net::NodeId;
@@ -65,7 +65,7 @@ impl Router {
     pub async fn stale_read(
         &self,
         group: GroupId,
-        request: &ShardQuestion,
+        request: &ShardQuery,
         deadline: Instant,
     ) -> Result<(Bytes, u64), ServeError> {
         let request = PeerRequest::StaleRead(request.clone());
@@ -97,7 +97,7 @@ impl Router {
     pub(crate) async fn read_from_follower(
         &self,
         group: GroupId,
-        request: &ShardQuestion,
+        request: &ShardQuery,
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
         if let Some(replica) = self.follower(group) {
@@ -126,7 +126,7 @@ impl Router {
         &self,
         replica: NodeId,
         group: GroupId,
-        request: &ShardQuestion,
+        request: &ShardQuery,
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
         let request = PeerRequest::StaleRead(request.clone());

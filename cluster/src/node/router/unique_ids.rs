@@ -15,7 +15,7 @@
 
 use super::Router;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuestion};
+use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::new_ids::{IdKind, IdState, OwnedId};
 use fen_api::{records, wire};
 use fen_raft::GroupId;
@@ -83,9 +83,9 @@ fn id_queries(ids: &[OwnedId]) -> Vec<PeerRequest> {
         by_kind.entry(object.kind).or_default().ids.push(records::halves(object.id).unwrap_or_default());
     }
     let query = |(id_kind, ids)| match id_kind {
-        IdKind::Loan => ShardQuestion::LoanIdState(ids),
-        IdKind::Receivable => ShardQuestion::ReceivableIdState(ids),
-        IdKind::Decision => ShardQuestion::DecisionIdState(ids),
+        IdKind::Loan => ShardQuery::LoanIdState(ids),
+        IdKind::Receivable => ShardQuery::ReceivableIdState(ids),
+        IdKind::Decision => ShardQuery::DecisionIdState(ids),
     };
     by_kind.into_iter().map(query).map(PeerRequest::Read).collect()
 }

@@ -136,13 +136,13 @@ impl SlotGuard<'_> {
     fn owns_pending(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));
-        open.is_none_or(|pending| pendings.decides(pending))
+        open.is_none_or(|pending| pendings.owns(pending))
     }
 
     fn owns_chain(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let Some(pending) = pendings.get(id) else { return true };
-        pendings.of_chain(pending.chain).all(|linked| pendings.decides(linked))
+        pendings.of_chain(pending.chain).all(|linked| pendings.owns(linked))
     }
 
     fn admits_loan(&self, order: &LoanOrder) -> bool {

@@ -121,7 +121,7 @@ impl ShardLedger {
     pub(super) fn apply_caller(&mut self, body: &[u8]) -> io::Result<()> {
         self.caller = CallerEntry::decode(body).map_err(invalid_entry)?;
         let name = &self.caller.name;
-        self.shard.asked_by(name);
+        self.shard.set_caller(name);
         // Usually this is the previous caller, with an empty one between log entries.
         if !name.is_empty() && *name != self.parsed_caller.0 {
             self.parsed_caller = (name.clone(), Requesters::parse(name));
@@ -133,7 +133,7 @@ impl ShardLedger {
     pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let update: Update = serde_json::from_slice(body).map_err(invalid_entry)?;
         if self.grants.apply(self.number, update) {
-            self.shard.tell_grants(std::str::from_utf8(body).map_err(invalid_entry)?);
+            self.shard.record_grants(std::str::from_utf8(body).map_err(invalid_entry)?);
             // Counts this as a command, so that ledgers at the same command count are identical.
             self.post(proposed_time, &Command::Pulse)?;
         }

@@ -89,7 +89,7 @@ impl ShardLedger {
         }
         let products: Vec<ProductId> = demands.iter().map(|demand| demand.product).collect();
         for product in &products {
-            self.shard.set_lent_elsewhere(*product, self.lending_quotas.start_command(*product));
+            self.shard.set_remote_usage(*product, self.lending_quotas.start_command(*product));
         }
         Ok(products)
     }
@@ -97,7 +97,7 @@ impl ShardLedger {
     /// Ends the restrictions of [`Self::enforce_quotas`], which no checkpoint contains.
     pub(super) fn lift_quotas(&mut self, products: &[ProductId]) {
         for product in products {
-            self.shard.set_lent_elsewhere(*product, [0; 2]);
+            self.shard.set_remote_usage(*product, [0; 2]);
         }
     }
 }

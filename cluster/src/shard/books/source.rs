@@ -1,9 +1,8 @@
-//! The source shard's steps of a cross-shard transfer: it reserves the amount, then posts or voids it
-//! according to the target shard's decision. See `cross_shard_transfer.rs`.
+//! The source shard's first step of a cross-shard transfer: it reserves the amount, or applies a client's post or
+//! void of such a reservation. `settlement.rs` applies the target shard's decision. See `cross_shard_transfer.rs`.
 
 use super::{ClearingAccounts, RESOLVES_PENDING, ShardLedger, invalid_entry};
-use crate::shard::cross_shard_transfer::outcome_board::Milestone;
-use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
+use crate::shard::cross_shard_transfer::steps::{self, Disposition};
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -17,9 +16,6 @@ use fen_book::{
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-
-/// Number of payments prefetched before they are decided. Large enough for the memory accesses to overlap.
-const LOOK_AHEAD: usize = 32;
 
 /// The step that one event of `out` requires. The corresponding record for the book is returned alongside it.
 #[derive(Clone, Copy)]
@@ -90,7 +86,7 @@ impl ShardLedger {
         };
         self.open_clearing(proposal, &clearing)?;
         if !payees.is_empty() {
-            self.shard.pays_elsewhere(payees);
+            self.shard.set_remote_payees(payees);
         }
         if has_outgoing {
             self.shard.moves_between_shards();
@@ -342,7 +338,7 @@ impl ShardLedger {
             self.cross_shard_transfers.insert(CrossShardTransfer::single_record(requested, target, caller));
             return Ok((outcome, Disposition::InFlight));
         }
-        if outcome.status == Status::Exists || outcome.status.tells_of_the_id() {
+        if outcome.status == Status::Exists || outcome.status.means_id_is_used() {
             return self.on_duplicate_send(&requested, outcome);
         }
         Ok((outcome, Disposition::Final))
@@ -359,7 +355,7 @@ impl ShardLedger {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
             let existing = steps::plain(&open.transfer);
             let existing =
-                Transfer { flags: existing.flags.without(TransferFlags::TO_ELSEWHERE), ..existing };
+                Transfer { flags: existing.flags.without(TransferFlags::TO_OTHER_SHARD), ..existing };
             let status = fen_book::first_difference(&steps::plain(requested), &existing);
             let state = if status.is_none() && open.stage() == Stage::Out {
                 Disposition::AlreadyInFlight
@@ -449,138 +445,6 @@ impl ShardLedger {
         Ok((outcome, if is_retry { Disposition::AlreadyInFlight } else { Disposition::Final }))
     }
 
-    /// Source shard: posts or voids the reserved amounts according to the target's decisions.
-    pub(super) fn decide(&mut self, proposal: u64, target_decisions: &[LegDecision]) -> io::Result<Bytes> {
-        let mut settles = Vec::new();
-        let mut decisions = SentDecisions::default();
-        let mut results = Vec::with_capacity(target_decisions.len());
-        for (index, decision) in target_decisions.iter().enumerate() {
-            if index.is_multiple_of(LOOK_AHEAD) {
-                let next = target_decisions[index..].iter().take(LOOK_AHEAD);
-                self.cross_shard_transfers.prefetch(&next.map(|decision| decision.id));
-            }
-            let open = self.cross_shard_transfers.get(decision.id);
-            let open = open.filter(|open| open.stage() == Stage::Out && self.owns_payer(open));
-            let Some(open) = open else {
-                results.push((
-                    PackedResult { timestamp: self.shard.book().clock(), status: 0 },
-                    Disposition::Known,
-                ));
-                continue;
-            };
-            let status =
-                decision.status().ok_or_else(|| invalid_entry("decision status from a later release"))?;
-            let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
-            if open.has_one_record() {
-                let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
-                decisions.add(results.len(), open.initiator(), clearing::decided(&open.transfer, amount));
-                self.cross_shard_transfers.remove(decision.id);
-            } else {
-                self.decide_hold(decision, status, open.is_reservation(), &mut settles)?;
-                self.settled.push((Milestone::Decision, decision.id, result));
-            }
-            results.push((result, Disposition::Final));
-        }
-        self.settle_holds(proposal, settles)?;
-        self.settle_sent(proposal, &decisions, &mut results)?;
-        let mut response = BytesMut::with_capacity(target_decisions.len() * records::RESULT_BYTES);
-        for (result, state) in results {
-            steps::put_result(&mut response, result, state);
-        }
-        Ok(response.freeze())
-    }
-
-    /// Applies a decision to a reservation that has its own record.
-    fn decide_hold(
-        &mut self,
-        decision: &LegDecision,
-        status: Status,
-        is_reservation: bool,
-        settles: &mut Vec<Transfer>,
-    ) -> io::Result<()> {
-        let is_pending = self.shard.book().pendings().get(decision.id).is_some();
-        if status == Status::Created && is_reservation {
-            let stage = if is_pending { Stage::Reserved } else { Stage::Voiding };
-            self.cross_shard_transfers.advance(decision.id, stage, Amount::ZERO);
-            return Ok(());
-        }
-        if is_pending {
-            settles.push(settle(decision, status));
-        } else if status == Status::Created {
-            return Err(invalid_entry("an in-flight transfer without a timeout must remain reserved"));
-        }
-        self.cross_shard_transfers.remove(decision.id);
-        Ok(())
-    }
-
-    fn settle_holds(&mut self, proposal: u64, settles: Vec<Transfer>) -> io::Result<()> {
-        let voids: Vec<bool> = settles
-            .iter()
-            .map(|settle| settle.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
-            .collect();
-        let outcomes = self.resolve_pending(proposal, Step::Settle, settles)?;
-        for (voids, outcome) in voids.into_iter().zip(outcomes) {
-            // A reservation that expires at this exact time is released anyway.
-            let expired = voids && outcome.status == Status::PendingTransferExpired;
-            if outcome.status != Status::Created && !expired {
-                return Err(invalid_entry(format!(
-                    "cannot post or void a reservation against a clearing account: {}",
-                    outcome.status
-                )));
-            }
-        }
-        Ok(())
-    }
-
-    /// Settles single-record payments. Each record carries its original caller, and the client receives that
-    /// record's timestamp.
-    fn settle_sent(
-        &mut self,
-        proposal: u64,
-        decisions: &SentDecisions,
-        results: &mut [(PackedResult, Disposition)],
-    ) -> io::Result<()> {
-        let mut first = 0;
-        for same_caller in decisions.callers.chunk_by(|left, right| left == right) {
-            let last = first + same_caller.len();
-            let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
-            self.shard.asked_by(&name);
-            self.shard.moves_between_shards();
-            let events = &decisions.events[first..last];
-            let outcomes = self.post_transfers(proposal, events)?;
-            for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes)
-            {
-                if outcome.status != Status::Created {
-                    return Err(invalid_entry(format!(
-                        "cannot apply the decision for a cross-shard payment: {}",
-                        outcome.status
-                    )));
-                }
-                let (result, _) = &mut results[*index];
-                result.timestamp = outcome.timestamp;
-                self.settled.push((Milestone::Decision, event.id, *result));
-            }
-            first = last;
-        }
-        if first > 0 {
-            self.shard.asked_by(&self.caller.name);
-        }
-        Ok(())
-    }
-
-    /// Source shard: removes transfers that are complete.
-    pub(super) fn remove_completed(&mut self, ids: &[TransferId]) -> Bytes {
-        for id in ids {
-            let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
-            if matches!(stage, Some(Stage::Posting | Stage::Voiding)) {
-                self.cross_shard_transfers.remove(*id);
-                let result = PackedResult { timestamp: self.shard.book().clock(), status: 0 };
-                self.settled.push((Milestone::End, *id, result));
-            }
-        }
-        Bytes::new()
-    }
-
     /// Applies a command for receipts or chain resolution. These do not support cross-shard transfers, so the
     /// reservations of such transfers are hidden from them.
     pub(super) fn apply_hiding_cross_shard(
@@ -625,31 +489,14 @@ impl ShardLedger {
     }
 }
 
-/// The targets' decisions on single-record payments: the events for the book, their callers, and the indexes
-/// of their results.
-#[derive(Default)]
-struct SentDecisions {
-    events: Vec<Transfer>,
-    callers: Vec<u32>,
-    indexes: Vec<usize>,
-}
-
-impl SentDecisions {
-    fn add(&mut self, index: usize, caller: u32, event: Transfer) {
-        self.events.push(event);
-        self.callers.push(caller);
-        self.indexes.push(index);
-    }
-}
-
 /// Replaces the flags that only journal records may carry with another unknown flag, which the book rejects
 /// in the same way.
 fn without_journal_flags(event: &Transfer) -> Transfer {
-    if !event.flags.intersects(TransferFlags::ELSEWHERE) {
+    if !event.flags.intersects(TransferFlags::CROSS_SHARD) {
         return *event;
     }
     let unknown = TransferFlags::from_bits(1 << 12);
-    Transfer { flags: event.flags.without(TransferFlags::ELSEWHERE).with(unknown), ..*event }
+    Transfer { flags: event.flags.without(TransferFlags::CROSS_SHARD).with(unknown), ..*event }
 }
 
 /// Returns whether a cross-shard transfer can be reserved at all. One that a book would reject regardless of
@@ -669,19 +516,4 @@ pub(super) fn hold(requested: &Transfer, clearing: AccountId) -> Transfer {
     let payee_flags = TransferFlags::BALANCING_CREDIT.with(TransferFlags::CLOSING_CREDIT);
     let flags = steps::plain(requested).flags.without(payee_flags).with(TransferFlags::PENDING);
     Transfer { credit_account_id: clearing, flags, ..*requested }
-}
-
-fn settle(decision: &LegDecision, status: Status) -> Transfer {
-    let posts = status == Status::Created;
-    Transfer {
-        id: step_id(decision.id, Step::Settle),
-        pending_id: decision.id,
-        amount: if posts { decision.amount } else { Amount::ZERO },
-        flags: if posts {
-            TransferFlags::POST_PENDING_TRANSFER
-        } else {
-            TransferFlags::VOID_PENDING_TRANSFER
-        },
-        ..Transfer::default()
-    }
 }

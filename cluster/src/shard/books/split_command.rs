@@ -127,7 +127,7 @@ impl ShardLedger {
             let is_customer = |id: &AccountId| matches!(home(*id), Home::Slot(_)) && accounts.serves(*id);
             sides.iter().all(is_customer) && command.moving.holds(sides[0]) != command.moving.holds(sides[1])
         };
-        let open = pendings.by_age().into_iter().filter(|pending| pendings.decides(pending));
+        let open = pendings.by_age().into_iter().filter(|pending| pendings.owns(pending));
         let between: Vec<(Transfer, Option<Timestamp>)> = open
             .filter(|pending| is_between(&pending.transfer))
             .map(|pending| (pending.transfer, pending.expires_at()))
@@ -221,7 +221,7 @@ impl ShardLedger {
                 let counted_at = counted_times.get(&event.id).copied().unwrap_or_default();
                 (event.id, PaymentStep::CarriesOver(counted_at))
             };
-            self.shard.takes_steps(chunk.iter().map(step).collect());
+            self.shard.set_payment_steps(chunk.iter().map(step).collect());
             statuses.extend(self.post_in_chunks(proposal, chunk)?);
         }
         Ok(statuses)
@@ -268,7 +268,7 @@ impl ShardLedger {
         let shard_split = ShardSplit {
             records: book.tail().next_number().get(),
             accounts: book.accounts().len() as u64,
-            last_stamp: book.tail().last_transfer_stamp().get(),
+            last_stamp: book.tail().last_transfer_timestamp().get(),
             since,
         };
         let excluded_balances =

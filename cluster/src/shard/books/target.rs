@@ -31,7 +31,7 @@ impl ShardLedger {
             let account = clearing_account(source, target, transfer.ledger)
                 .ok_or_else(|| invalid_entry("no clearing account for the leg's source shard"))?;
             clearing.add(account, transfer.ledger);
-            let has_one_record = transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
+            let has_one_record = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
             has_arrivals |= has_one_record;
             let leg = if has_one_record {
                 clearing::arriving(&steps::plain(transfer), account)
@@ -54,15 +54,15 @@ impl ShardLedger {
         let outcomes = self.post_due(proposal, &legs, due)?;
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for ((transfer, leg), outcome) in requested.iter().zip(&legs).zip(outcomes) {
-            let leg_decision = if transfer.flags.contains(TransferFlags::TO_ELSEWHERE) {
-                if outcome.status.tells_of_the_id() && self.is_held_by_undecided_payment(leg.id) {
+            let leg_decision = if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+                if outcome.status.means_id_is_used() && self.is_held_by_undecided_payment(leg.id) {
                     self.cross_shard_transfers.mark_contested(leg.id);
                 }
                 self.arrival_decision(transfer, leg.id, outcome.status)?
             } else {
                 let decided =
                     matches!(outcome.status, Status::Created | Status::Exists | Status::IdAlreadyFailed)
-                        || outcome.status.comes_after_the_id();
+                        || outcome.status.is_checked_after_id();
                 let leg_decision = if decided { self.leg_decision(transfer.id, leg.id)? } else { None };
                 // A leg whose id is used by another transfer is rejected without a marker of its own.
                 leg_decision.unwrap_or_else(|| LegDecision::new(transfer.id, outcome.status, Amount::ZERO))
@@ -75,7 +75,7 @@ impl ShardLedger {
     /// Target shard: permanently rejects legs that deterministically fail an assertion, unless they were
     /// already posted. The book does not plan them; it only marks their ids as used.
     pub(super) fn abort_legs(&mut self, proposal: u64, requested: &[Transfer]) -> io::Result<Bytes> {
-        let has_one_record = |transfer: &Transfer| transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
+        let has_one_record = |transfer: &Transfer| transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
         let id = |transfer: &Transfer| {
             if has_one_record(transfer) { transfer.id } else { step_id(transfer.id, Step::Leg) }
         };
@@ -86,7 +86,7 @@ impl ShardLedger {
             }
         }
         if !aborted.is_empty() {
-            self.shard.takes_steps(aborted);
+            self.shard.set_payment_steps(aborted);
             self.post(proposal, &Command::Pulse)?;
         }
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
@@ -113,7 +113,7 @@ impl ShardLedger {
         if status == Status::Created && !requested.flags.intersects(balancing) {
             return Ok(LegDecision::new(requested.id, status, requested.amount));
         }
-        if status.comes_after_the_id() {
+        if status.is_checked_after_id() {
             return Ok(LegDecision::new(requested.id, status, Amount::ZERO));
         }
         let rejected = |status| LegDecision::new(requested.id, status, Amount::ZERO);
@@ -129,7 +129,7 @@ impl ShardLedger {
             }
             // The id is held by a payment that is itself undecided. It may still fail, and it must if it goes
             // in the opposite direction, so this payment is not told that it exists.
-            None if status.tells_of_the_id() && self.is_held_by_undecided_payment(id) => {
+            None if status.means_id_is_used() && self.is_held_by_undecided_payment(id) => {
                 rejected(Status::IdAlreadyFailed)
             }
             // The id belongs to a different transfer on this shard.
@@ -144,7 +144,7 @@ impl ShardLedger {
     pub(super) fn burn_moved_ids(&mut self, proposal: u64, contested: &[TransferId]) -> io::Result<()> {
         for id in contested {
             if self.cross_shard_transfers.get(*id).is_none() {
-                self.shard.takes_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
+                self.shard.set_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
                 self.post(proposal, &Command::Pulse)?;
             }
         }

@@ -13,7 +13,7 @@ use crate::shard::cross_shard_transfer::steps::{Disposition, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::Stage;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
-use fen_book::home::{Slots, keeper};
+use fen_book::home::{Slots, owning_slot};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::{AccountFlags, Amount, TimeoutSeconds};
@@ -140,7 +140,7 @@ impl Bank {
     /// Submits a transfer, post or void, and returns the final status that its client would receive.
     fn pay(&mut self, event: Transfer) -> Status {
         let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
-        let shard = usize::from(self.shards.len() > 1 && moving().has(keeper(&original).unwrap()));
+        let shard = usize::from(self.shards.len() > 1 && moving().has(owning_slot(&original).unwrap()));
         let payee = self.home(original.credit_account_id);
         let is_customer =
             fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
@@ -341,7 +341,7 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
         assert_eq!(shard.audit().faults, Vec::<String>::new());
         // The totals that replicas compute before a comparison can be reused for several comparisons.
         let mut sealed = SealedAudit::new(shard);
-        sealed.add_up(&shard.audit_place(0));
+        sealed.sum_until(&shard.audit_position(0));
         for _ in 0..2 {
             assert_eq!(sealed.finish(shard), shard.audit_sums());
         }

@@ -6,7 +6,7 @@
 //!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED`] in every step
 //!          response: a 16-byte result for each, with a [`Disposition`] in byte 10
 //! in       16 bytes: source and target shard u32, zeros; then the transfers as the source reserved them,
-//!          marked [`TransferFlags::TO_ELSEWHERE`] if they have one record on each side. The pair identifies
+//!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
 //!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
 //!          response: a [`LegDecision`] for each
 //! decide   a [`LegDecision`] for each; response: a result for each

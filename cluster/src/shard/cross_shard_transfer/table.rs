@@ -42,7 +42,7 @@ pub enum Stage {
 #[repr(C)]
 pub struct CrossShardTransfer {
     /// The requested transfer, with the reserved amount and the reservation's timestamp. A payment with one
-    /// record on each side has [`TransferFlags::TO_ELSEWHERE`] set.
+    /// record on each side has [`TransferFlags::TO_OTHER_SHARD`] set.
     pub transfer: Transfer,
     /// The amount to post, in the posting stage. For an undecided single-record payment, the index of its
     /// [initiator](RequesterNames).
@@ -107,13 +107,13 @@ impl CrossShardTransfer {
 
     /// Creates the entry for a payment with one record on each side, given the index of its initiator.
     pub fn single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
-        let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_ELSEWHERE), ..transfer };
+        let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_OTHER_SHARD), ..transfer };
         Self { posted: Amount::new(u128::from(initiator)), ..Self::out(transfer, target) }
     }
 
     /// Returns whether this is a payment with one record on each side.
     pub fn has_one_record(&self) -> bool {
-        self.transfer.flags.contains(TransferFlags::TO_ELSEWHERE)
+        self.transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
     }
 
     /// Returns the initiator's index of a single-record payment.

@@ -197,7 +197,7 @@ impl Environment {
         for (source, target, transfer) in sent {
             let [paid, arrived] = [*source, *target].map(|shard| {
                 let record = self.record(shard, transfer.id);
-                record.filter(|record| record.flags.intersects(TransferFlags::ELSEWHERE))
+                record.filter(|record| record.flags.intersects(TransferFlags::CROSS_SHARD))
             });
             if paid.is_some() || arrived.is_some() {
                 let normalized = |record: Option<Transfer>| {
@@ -582,7 +582,7 @@ fn payment_completes_when_step_ids_are_taken() {
     let local = plain(72, customer(2, 1), customer(2, 2), 1);
     assert_eq!(environment.out(2, &[local]), [(Status::Created, Disposition::Final)]);
     let rejected = run_to_decision(&mut environment, 1, 2, plain(72, anna, bea, 10));
-    assert!(rejected.tells_of_the_id(), "{rejected}");
+    assert!(rejected.means_id_is_used(), "{rejected}");
     // The ids are taken while the reservation is open.
     let pending = flagged(TransferFlags::PENDING, plain(73, anna, bea, 400));
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);

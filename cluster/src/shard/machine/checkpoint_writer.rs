@@ -97,7 +97,7 @@ impl CheckpointWriter {
             };
             let request =
                 checkpoint::Checkpoint { header: &job.header, chunk: job.chunk, beside: &job.extra_pages };
-            let written = checkpoint::write_keeping(
+            let written = checkpoint::write_retaining(
                 &mut store,
                 (&request, &is_unchanged),
                 &job.work,

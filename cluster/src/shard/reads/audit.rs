@@ -10,7 +10,7 @@ use crate::shard::audit_cache::{SealedTotals, SharedSealedAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::wire;
-use fen_ledger::{Audit, LIVES, LedgerTotals, SealedAudit};
+use fen_ledger::{AUDIT_BATCH_LOANS, Audit, LedgerTotals, SealedAudit};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -52,9 +52,9 @@ impl ShardReader<'_> {
         loop {
             let known_accounts = sealed.known_accounts();
             let position =
-                self.read_state(move |machine| machine.shard().audit_place(known_accounts)).await?;
+                self.read_state(move |machine| machine.shard().audit_position(known_accounts)).await?;
             let task = self.proposer.executor().run_blocking(move || {
-                let has_more = sealed.add_up(&position);
+                let has_more = sealed.sum_until(&position);
                 (sealed, has_more)
             });
             let (updated, has_more) =
@@ -142,10 +142,10 @@ fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
 pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansReply {
     let shard = books.shard();
     let loans = u32::try_from(shard.book().loans().len()).unwrap_or(u32::MAX);
-    let findings = shard.book().loans().findings(shard.book().accounts(), first, LIVES);
+    let findings = shard.book().loans().findings(shard.book().accounts(), first, AUDIT_BATCH_LOANS);
     wire::VerifyLoansReply {
-        next: first.saturating_add(LIVES).min(loans),
-        faults: shard.audit_lives(first),
+        next: first.saturating_add(AUDIT_BATCH_LOANS).min(loans),
+        faults: shard.audit_loan_states(first),
         notes: findings.iter().map(ToString::to_string).collect(),
     }
 }

@@ -36,7 +36,7 @@ fn settled_totals(
             let side = if is_source { &mut totals.sent } else { &mut totals.arrived };
             side.add_record(&line.transfer, is_source);
         }
-        let last = page.lines.last().map(|line| Cursor::behind(account_id, direction, line));
+        let last = page.lines.last().map(|line| Cursor::after(account_id, direction, line));
         totals.until = last.or(after);
         if page.next.is_none() {
             break;

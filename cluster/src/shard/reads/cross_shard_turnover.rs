@@ -111,7 +111,7 @@ impl<'a> Exclusions<'a> {
                 line.reserved_count += u64::from(flow.reserved.count);
                 line.reserved.add(Amount::new(flow.reserved.amount));
             }
-        } else if record.flags.contains(TransferFlags::TO_ELSEWHERE) {
+        } else if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             // This is the one record that is counted.
         } else if record.flags.contains(TransferFlags::PENDING) {
             if is_clearing(record.credit_account_id) {

@@ -122,7 +122,7 @@ impl ShardReader<'_> {
                         snapshot.accounts().filter(|account| slot_ownership.reports(account.id, as_of_time));
                     part(visible.map(|account| slot_ownership.reported_account(account, as_of_time)))
                 };
-                self.history(move |past| as_of::look_as_of(past, date, summarise)).await?
+                self.history(move |past| as_of::read_as_of(past, date, summarise)).await?
             }
             None => self.read_state(|machine| part(machine.books().accounts())).await?,
         };
@@ -190,7 +190,7 @@ impl ShardReader<'_> {
 fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
     page.changes.retain_mut(|(_, change)| {
         let Change::Transfer(record) = change else { return true };
-        let is_payees = record.flags.contains(TransferFlags::FROM_ELSEWHERE);
+        let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
         *record = as_submitted(record);
         !is_payees
     });

@@ -190,7 +190,7 @@ fn parse_cursor(text: &str) -> Result<u64, ServeError> {
 
 /// Returns the part of the bounds that remains after the cursor.
 fn remaining_bounds(booked: &Bounds<Timestamp>, direction: Direction, after: u64) -> Bounds<Timestamp> {
-    if after == 0 { booked.clone() } else { booked.behind(Timestamp::new(after), direction) }
+    if after == 0 { booked.clone() } else { booked.after(Timestamp::new(after), direction) }
 }
 
 /// Returns this shard's parts of the internal bank accounts that could match the search.
@@ -215,7 +215,7 @@ fn internal_account_parts(past: &impl Past, search: &AccountSearch) -> LedgerRes
         found.extend(page);
         match last {
             Some(last) if !is_last && found.len() <= INTERNAL_ACCOUNTS_MAX => {
-                request.timestamp = Bounds::default().behind(last, Direction::OldestFirst);
+                request.timestamp = Bounds::default().after(last, Direction::OldestFirst);
             }
             Some(_) if !is_last => {
                 return Err(LedgerError::Stopped(

@@ -6,7 +6,7 @@ use fen_book::{
     TransferId,
 };
 use fen_cluster::entry_batch::{PackedCommand, Packer};
-use fen_cluster::peer_request::{MembershipRequest, PeerRequest, ShardQuestion};
+use fen_cluster::peer_request::{MembershipRequest, PeerRequest, ShardQuery};
 use fen_payments::rules::Rules;
 use fen_proof::SigningKey;
 use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};
@@ -134,8 +134,8 @@ pub(crate) fn peer_request() -> Vec<Vec<u8>> {
     let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };
     let voters = MembershipRequest::SetVoters(wire::NodeIds { ids: vec![1, 2, 3] });
     let requests = [
-        PeerRequest::Read(ShardQuestion::Transfers(ids.clone())),
-        PeerRequest::StaleRead(ShardQuestion::Positions(ids)),
+        PeerRequest::Read(ShardQuery::Transfers(ids.clone())),
+        PeerRequest::StaleRead(ShardQuery::Positions(ids)),
         PeerRequest::Membership(voters),
         PeerRequest::Batches(wire::BatchQuery::default()),
     ];
@@ -170,8 +170,8 @@ pub(crate) fn segment() -> Vec<Vec<u8>> {
     let mut book = Book::new();
     let mut clock = 0;
     let mut apply = |command: &Command<'_>| {
-        clock += command.stamp_count() as u64;
-        drop(book.apply(command, Timestamp::new(clock), &Prefetch::nothing()));
+        clock += command.timestamp_count() as u64;
+        drop(book.apply(command, Timestamp::new(clock), &Prefetch::empty()));
     };
     let account = |id| Account {
         id: AccountId::new(id),

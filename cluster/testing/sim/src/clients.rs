@@ -398,7 +398,7 @@ impl SimClient {
         }
     }
 
-    /// Retries like `ask`, but returns the reason if the request is rejected.
+    /// Retries like `call_with_retry`, but returns the reason if the request is rejected.
     pub async fn try_call_with_retry<T, F: Future<Output = Result<T, Status>>>(
         &mut self,
         call: impl Fn(ClientEndpoint) -> F,

@@ -9,7 +9,7 @@ use crate::sim_cluster::{SimCluster, address};
 use crate::trace::Trace;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
-use fen_api::{records, wire};
+use fen_api::{ERROR_CODE_KEY, ErrorCode, records, wire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
@@ -44,8 +44,19 @@ struct TestCluster {
 }
 
 impl TestCluster {
-    /// Tries each node in turn until one responds or permanently rejects the request.
+    /// Like [`Self::try_call_with_retry`], for a request that must not be rejected.
     async fn call_with_retry<T, F>(&self, call: impl Fn(Gateway) -> F) -> Result<T, String>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.try_call_with_retry(call).await?.map_err(|status| status.message().to_owned())
+    }
+
+    /// Tries each node in turn until one responds or permanently rejects the request.
+    async fn try_call_with_retry<T, F>(
+        &self,
+        call: impl Fn(Gateway) -> F,
+    ) -> Result<Result<T, Status>, String>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -56,10 +67,8 @@ impl TestCluster {
                 None => Err(Status::unavailable("the node is not running")),
             };
             match response {
-                Ok(response) => return Ok(response.into_inner()),
-                Err(status) if status.code() == RpcCode::InvalidArgument => {
-                    return Err(status.message().to_owned());
-                }
+                Ok(response) => return Ok(Ok(response.into_inner())),
+                Err(status) if status.code() == RpcCode::InvalidArgument => return Ok(Err(status)),
                 Err(status) if started.elapsed() > TIMEOUT => {
                     return Err(format!("no node responded: {status}"));
                 }
@@ -93,15 +102,7 @@ impl TestCluster {
 
     /// Pays from the first account to `payee` and returns the status.
     async fn transfer(&self, id: u128, payee: u128) -> Result<u16, String> {
-        let transfer = Transfer {
-            id: TransferId::new(id),
-            debit_account_id: account(1).id,
-            credit_account_id: account(payee).id,
-            amount: Amount::new(1),
-            ledger: CNY,
-            code: Code::new(1),
-            ..Transfer::default()
-        };
+        let transfer = payment(id, payee);
         match self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(&[transfer])).await?[..]
         {
             [status] => Ok(status),
@@ -118,15 +119,19 @@ impl TestCluster {
         .await
     }
 
+    async fn verify(&self) -> Result<wire::VerifyReply, String> {
+        self.call_with_retry(
+            |gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await },
+        )
+        .await
+    }
+
     /// Waits until the ledgers of all replicas are valid and identical, and exactly the given commands are
     /// listed as skipped.
     async fn wait_until_consistent(&self, replicas: usize, expected_skipped: &[&str]) -> Result<(), String> {
         let started = Instant::now();
         loop {
-            let verified = self.call_with_retry(|gateway| async move {
-                gateway.verify(Request::new(wire::VerifyRequest {})).await
-            });
-            let verified = verified.await?;
+            let verified = self.verify().await?;
             let mut skipped: Vec<&str> =
                 verified.passed_over.iter().map(|skipped| skipped.op.as_str()).collect();
             // The sender may have retried on a second leader before the first entry was listed.
@@ -155,6 +160,19 @@ fn account(number: u128) -> Account {
     Account { id: AccountId::new(number << 64 | 1), ledger: CNY, code: Code::new(1), ..Account::default() }
 }
 
+/// Builds a payment from the first account to `payee`.
+fn payment(id: u128, payee: u128) -> Transfer {
+    Transfer {
+        id: TransferId::new(id),
+        debit_account_id: account(1).id,
+        credit_account_id: account(payee).id,
+        amount: Amount::new(1),
+        ledger: CNY,
+        code: Code::new(1),
+        ..Transfer::default()
+    }
+}
+
 fn date(text: &str) -> BusinessDate {
     BusinessDate::new(Day::parse(text).map_or(0, Day::number))
 }
@@ -169,16 +187,33 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
         }
         Ok::<(), String>(())
     };
-    let (failed, others) = tokio::join!(cluster.pay(FAILING_PAYMENT_ID), others);
+    let failing = cluster.try_call_with_retry(|gateway| {
+        let records = records::pack_transfers(&[payment(FAILING_PAYMENT_ID, 2)]);
+        let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
+        async move { Ledger::submit(&gateway, Request::new(message)).await }
+    });
+    let (failed, others) = tokio::join!(failing, others);
     others?;
     if started.elapsed() > TIMEOUT {
         return Err("other payments waited for more than a minute".to_owned());
     }
-    match failed {
-        Err(reason) if reason.contains("a planted failure") => {}
+    let is_invalid_request = |status: &Status| {
+        status.metadata().get(ERROR_CODE_KEY).is_some_and(|code| code == ErrorCode::InvalidRequest.name())
+    };
+    let rejection = match failed? {
+        Err(status) if is_invalid_request(&status) => status,
         other => return Err(format!("unexpected result for the failing payment: {other:?}")),
+    };
+    cluster.wait_until_consistent(3, &["create_transfers"]).await?;
+    // The sender must have received the cause that the skip list records, whatever its wording.
+    let skipped = cluster.verify().await?.passed_over;
+    if skipped
+        .iter()
+        .any(|skipped| !skipped.reason.is_empty() && rejection.message().contains(&skipped.reason))
+    {
+        return Ok(());
     }
-    cluster.wait_until_consistent(3, &["create_transfers"]).await
+    Err(format!("the rejection does not name the failed assertion: {rejection}"))
 }
 
 /// Checks that end-of-day processing completes for the other loan when one loan fails.

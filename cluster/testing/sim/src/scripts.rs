@@ -233,7 +233,7 @@ impl Subject for Cluster {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.freeze_clocks(self.clock.get() + command.stamp_count() as u64);
+        self.freeze_clocks(self.clock.get() + command.timestamp_count() as u64);
         match command {
             Command::CreateAccounts(events) => {
                 let results = self.submit_records(wire::RecordKind::Accounts, records::pack_accounts(events));

@@ -33,7 +33,7 @@ impl Connection for Ledger {
             Query::LoanPostings { loan, direction, limit } => {
                 Answer::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
             }
-            Query::AskedBy { ids } => Answer::AskedBy(Ledger::asked_by(self, &ids)?),
+            Query::AskedBy { ids } => Answer::AskedBy(Ledger::requested_by(self, &ids)?),
             Query::OpenedBy { ids } => Answer::OpenedBy(Ledger::opened_by(self, &ids)?),
             Query::FindTransfers { search, period, after } => {
                 Answer::FindTransfers(find_transfers(self, search, period, after.as_deref())?)
@@ -51,14 +51,16 @@ impl Connection for Ledger {
                 lookup_products(self, ids)?.into_iter().map(|found| found.map(Into::into)).collect(),
             ),
             Query::DayEnd {} => Answer::DayEnd(Ledger::day_end_status(self)?),
-            Query::BeginOfDay { date } => Answer::BeginOfDay(Some(self.begin_of(date)?)),
+            Query::BeginOfDay { date } => Answer::BeginOfDay(Some(self.start_of_day(date)?)),
             Query::Digest {} => Answer::Digest(Some(Ledger::digest(self)?)),
             Query::Batches { message_id } => {
                 let mut entries = Ledger::batches(self)?;
                 entries.retain(|entry| message_id.as_ref().is_none_or(|id| *id == entry.file.message_id));
                 Answer::Batches(entries)
             }
-            Query::Standing { which: selector } => Answer::Standing(Ledger::standing(self, selector)?),
+            Query::Standing { which: selector } => {
+                Answer::Standing(Ledger::standing_instructions(self, selector)?)
+            }
             Query::Export { asked: request, after } => {
                 Answer::Export(export_page(self, &request, after.as_deref())?)
             }
@@ -123,7 +125,7 @@ fn range_after_cursor(
             "invalid search cursor {after:?}: a local ledger expects a timestamp"
         ))
     })?;
-    Ok(booked.behind(Timestamp::new(timestamp), direction))
+    Ok(booked.after(Timestamp::new(timestamp), direction))
 }
 
 /// Returns the cursor of the next page, if this page is full.

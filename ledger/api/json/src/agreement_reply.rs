@@ -150,7 +150,7 @@ impl AgreementsResponse {
         let holds = state.holds.iter().map(|(reference, hold)| HoldResponse {
             reference: reference.to_string(),
             amount: if hold.amount.is_max() { "max".to_owned() } else { hold.amount.to_string() },
-            waits_for: hold.waits_for().map(|party| party.to_string()).collect(),
+            waits_for: hold.missing_approvers().map(|party| party.to_string()).collect(),
         });
         Some(Self {
             account_id: account_id.to_string(),

@@ -236,7 +236,7 @@ fn operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, Fiel
     let account_id = if let AgreementAction::Decide(decision) = &action {
         // A loan applicant may not have an account yet.
         fields.optional("account_id", id)?.unwrap_or(decision.id)
-    } else if action.is_the_banks() {
+    } else if action.is_bank_wide() {
         0
     } else {
         fields.required("account_id", id)?

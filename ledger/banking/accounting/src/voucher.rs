@@ -198,7 +198,7 @@ impl Voucher {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::reversal::takes_back;
+    use fen_book::reversal::reversed_payment_id;
     use fen_book::voucher::is_voucher;
 
     fn voucher(debits: &[u128], credits: &[u128]) -> Voucher {
@@ -223,7 +223,7 @@ mod tests {
             assert_eq!(lines_of(&legs), voucher.lines);
             assert_eq!(legs[0].id.get(), voucher.id);
             let reversal = reversal(&legs, &[0; LINES_MAX]);
-            assert!(reversal.iter().rev().map(takes_back).eq(legs.iter().map(|leg| Some(leg.id))));
+            assert!(reversal.iter().rev().map(reversed_payment_id).eq(legs.iter().map(|leg| Some(leg.id))));
             for chain in [legs, reversal] {
                 let (last, linked) = chain.split_last().unwrap();
                 assert!(linked.iter().all(|leg| leg.flags == TransferFlags::LINKED));

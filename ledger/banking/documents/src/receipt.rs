@@ -5,7 +5,7 @@ use crate::model::CustomerDocument;
 use crate::postings::payments;
 use crate::source::{DocumentSource, account_name};
 use crate::statement::is_customer_account;
-use fen_book::reversal::{TRIES_MAX, further_reversal_id, takes_back};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
 use fen_customers::text_key;
@@ -68,7 +68,7 @@ impl DocumentSource<'_> {
         let purpose = purpose.and_then(|mut purposes| purposes.pop().flatten());
         if let Some(purpose) = purpose {
             document.add_fact(texts.purpose, purpose);
-        } else if let Some(original) = takes_back(&transfer) {
+        } else if let Some(original) = reversed_payment_id(&transfer) {
             document.add_fact(texts.what, fill!(texts.reversal_of, payment = id(original.get())));
         } else {
             document.add_fact(texts.what, self.transfer_kind(&transfer));
@@ -139,7 +139,7 @@ impl DocumentSource<'_> {
     /// Returns the transfer that reversed a payment or loan event, if any.
     fn reversal_of(&self, transfer: &Transfer) -> Result<Option<Transfer>, DocumentError> {
         let mut ids: Vec<TransferId> =
-            (0..TRIES_MAX).map(|rejected| further_reversal_id(transfer.id, rejected)).collect();
+            (0..REVERSAL_ATTEMPTS_MAX).map(|rejected| further_reversal_id(transfer.id, rejected)).collect();
         // The reversal of a loan event that was given no id has the complement of the event's.
         ids.extend(loan_posting(transfer).map(|_| TransferId::new(!transfer.id.get())));
         Ok(self.connection.transfers(ids)?.into_iter().flatten().next())

@@ -61,7 +61,7 @@ pub fn reversal(payment: u128) -> u128 {
 
 /// Returns whether a payment reverses the payment that it refers to.
 pub fn is_reversal(transfer: &Transfer) -> bool {
-    fen_book::reversal::takes_back(transfer).is_some()
+    fen_book::reversal::reversed_payment_id(transfer).is_some()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use fen_book::{AccountId, Balances, BusinessDate, TransferId};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_deposits::{
     Deposit, DepositTerms, InterestBreakdown, Movement, PostingKind, RunningDeposit, TakenBack,
-    breakdown_with_reversals, interest_with_taken_back,
+    breakdown_with_reversals, interest_with_reversals,
 };
 use fen_json::deposit_terms::parse_terms;
 use fen_ledger::statement::LINES_MAX;
@@ -196,7 +196,7 @@ pub fn correction(
         }
         let movements = deposit.movements.iter().filter(|movement| movement.on < through).copied().collect();
         let known = Deposit { through, movements, ..deposit };
-        let result = interest_with_taken_back(&known, &reversals).map_err(calculation_error)?;
+        let result = interest_with_reversals(&known, &reversals).map_err(calculation_error)?;
         let taxes = result.postings.iter().filter(|line| line.what == PostingKind::Tax);
         Ok(Correction { interest: result.total_interest, tax: taxes.map(|line| line.amount).sum() })
     };

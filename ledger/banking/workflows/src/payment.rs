@@ -11,7 +11,7 @@ use fen_book::loan::order::{LoanAction, LoanOrder};
 use fen_book::purpose::LATE_ENTRY_CODE;
 use fen_book::receivables::order::{Passing, ReceivableAction, ReceivableOrder};
 use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE};
-use fen_book::reversal::{TRIES_MAX, further_reversal_id, takes_back};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id, reversed_payment_id};
 use fen_book::{
     AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
@@ -101,7 +101,7 @@ pub fn release(reservation: u128) -> (u128, Transfer) {
 /// Same as [`pay`].
 pub fn reverse(books: &dyn Connection, payment: &Transfer) -> Result<(u128, CommandOutcome), OrderError> {
     if fen_book::voucher::is_voucher(payment) {
-        if takes_back(payment).is_some() {
+        if reversed_payment_id(payment).is_some() {
             return Err(
                 ConnectionError::invalid("this transfer reversed a voucher: post a new voucher").into()
             );
@@ -112,7 +112,7 @@ pub fn reverse(books: &dyn Connection, payment: &Transfer) -> Result<(u128, Comm
     loop {
         let (id, outcome) = try_reverse(books, payment, rejected_attempts)?;
         rejected_attempts += 1;
-        if outcome.status != "id_already_failed" || rejected_attempts == TRIES_MAX {
+        if outcome.status != "id_already_failed" || rejected_attempts == REVERSAL_ATTEMPTS_MAX {
             return Ok((id, outcome));
         }
     }
@@ -205,7 +205,7 @@ fn sold_share(books: &dyn Connection, payment: &Transfer) -> Result<Option<(u128
         return Ok(None);
     }
     let mut first = *payment;
-    while let Some(reversed_id) = takes_back(&first) {
+    while let Some(reversed_id) = reversed_payment_id(&first) {
         let Some(sale) = books.transfer(reversed_id)? else { return Ok(None) };
         first = sale;
     }
@@ -229,7 +229,7 @@ mod tests {
     use fen_accounting::late;
     use fen_book::deposit::{CHARGES_CODE, SWEEP_CODE};
     use fen_book::loan::codes::DAY_END_CODE;
-    use fen_book::purpose::REST_CODE;
+    use fen_book::purpose::REMAINDER_CODE;
     use fen_ledger::{Ledger, Timestamp};
     use fen_terms::Day;
     use serde_json::{Value, json};
@@ -237,7 +237,7 @@ mod tests {
     #[test]
     fn system_generated_transfers_are_irreversible() {
         let deposit_codes = [INTEREST_CODE, TAX_CODE, PENALTY_CODE, ACCRUED_CODE, CHARGES_CODE, SWEEP_CODE];
-        let others = [REST_CODE, DUE_CODE, RECOURSE_CODE, DISCOUNT_CODE, DAY_END_CODE];
+        let others = [REMAINDER_CODE, DUE_CODE, RECOURSE_CODE, DISCOUNT_CODE, DAY_END_CODE];
         for code in deposit_codes.into_iter().chain(others) {
             let payment = Transfer { id: TransferId::new(7), code: Code::new(code), ..Transfer::default() };
             let generated = Transfer { id: TransferId::new(u128::MAX << 64 | 7), ..payment };
@@ -276,7 +276,10 @@ mod tests {
             let (reversal, outcome) = reverse(books, &entry).unwrap();
             assert_eq!(outcome.status, status);
             let reversal = books.transfer(TransferId::new(reversal)).unwrap().unwrap();
-            assert_eq!((takes_back(&reversal), late::effective_date(&reversal)), (Some(entry.id), None));
+            assert_eq!(
+                (reversed_payment_id(&reversal), late::effective_date(&reversal)),
+                (Some(entry.id), None)
+            );
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::input::invalid;
 use crate::order::{CommandOutcome, OrderError};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, leg_ids, lines_of, reversal};
-use fen_book::reversal::{TRIES_MAX, further_reversal_id};
+use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
 use fen_book::{BusinessDate, Code, CreateTransferStatus, Outcome, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
@@ -96,7 +96,7 @@ fn legs_of(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, Connection
 
 /// Returns the transfer that reversed the first leg of a voucher, if there is one.
 fn reversal_of(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
-    let ids = (0..TRIES_MAX).map(|attempts| further_reversal_id(TransferId::new(id), attempts));
+    let ids = (0..REVERSAL_ATTEMPTS_MAX).map(|attempts| further_reversal_id(TransferId::new(id), attempts));
     Ok(books.transfers(ids.collect())?.into_iter().flatten().next())
 }
 
@@ -119,7 +119,7 @@ pub fn reverse(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome
         let chain = reversal(&legs, &rejected_attempts);
         let (index, outcome) = submit(books, &chain)?;
         let attempts = rejected_attempts.get_mut(index).filter(|_| outcome.status == "id_already_failed");
-        match attempts.filter(|attempts| **attempts + 1 < TRIES_MAX) {
+        match attempts.filter(|attempts| **attempts + 1 < REVERSAL_ATTEMPTS_MAX) {
             Some(attempts) => *attempts += 1,
             None => return Ok((chain.last().map_or(0, |leg| leg.id.get()), outcome)),
         }

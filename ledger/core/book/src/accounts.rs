@@ -190,12 +190,12 @@ impl Accounts {
     }
 
     /// Returns the timestamp of the newest account, or zero if there is none.
-    pub fn last_stamp(&self) -> Timestamp {
+    pub fn last_timestamp(&self) -> Timestamp {
         self.table.len().checked_sub(1).map_or(Timestamp::ZERO, |last| self.table.read(last).timestamp)
     }
 
     /// Returns the first slot whose account has a timestamp of `timestamp` or later.
-    pub fn slot_at_stamp(&self, timestamp: Timestamp) -> usize {
+    pub fn slot_at_timestamp(&self, timestamp: Timestamp) -> usize {
         let (mut low, mut high) = (0usize, self.table.len());
         while low < high {
             let middle = low.midpoint(high);
@@ -209,8 +209,8 @@ impl Accounts {
     }
 
     /// Returns whether any account has exactly this timestamp.
-    pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
-        let slot = self.slot_at_stamp(timestamp);
+    pub fn has_timestamp(&self, timestamp: Timestamp) -> bool {
+        let slot = self.slot_at_timestamp(timestamp);
         slot < self.table.len() && self.table.read(slot).timestamp == timestamp
     }
 }
@@ -228,6 +228,9 @@ pub(crate) fn index_to_slot(index: usize) -> AccountSlot {
 }
 
 /// Returns the client's view of an account, with internal fields cleared.
-pub fn shown(account: &Account) -> Account {
+pub fn client_view(account: &Account) -> Account {
     Account { reserved: 0, flags: account.flags.without(AccountFlags::INTERNAL), ..*account }
 }
+
+#[doc(hidden)]
+pub use self::client_view as shown;

@@ -12,7 +12,7 @@ use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::callers::Callers;
 use crate::collections::Collections;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_item::DayEndTask;
 use crate::decision::register::Decisions;
 use crate::deposit::register::Deposits;
 use crate::loan::control::Leg;
@@ -73,7 +73,7 @@ pub struct Book {
     /// Pending transfers that ended during the current command.
     pub(crate) ended_pendings: BTreeMap<TransferId, Transfer>,
     /// The item that a day-end is processing.
-    pub(crate) day_end_item: Option<DayEndItem>,
+    pub(crate) day_end_item: Option<DayEndTask>,
 }
 
 impl Default for Book {
@@ -119,7 +119,7 @@ impl Book {
 
     /// Activates a behaviour version. The version never decreases. For callers that store the version in
     /// their own log.
-    pub fn behave(&mut self, version: Behaviour) {
+    pub fn set_behaviour(&mut self, version: Behaviour) {
         self.start_recording_callers(version);
         let previous = self.loans.behaviour;
         self.loans.behaviour = previous.max(version);
@@ -201,13 +201,13 @@ impl Book {
 
     /// Sets the payees on other shards for the next command's transfers. Called by a log owner that has this
     /// information.
-    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
+    pub fn set_remote_payees(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
         self.remote_payees = payees;
     }
 
     /// Marks transfers of the next command as steps of cross-shard payments. Called by a log owner that has
     /// this information.
-    pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
+    pub fn set_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
         self.payment_steps = steps;
     }
 
@@ -231,7 +231,7 @@ impl Book {
 
     /// Returns the payments that the next command reverses, as declared by the log owner. Storage must
     /// prefetch them.
-    pub fn taken_back(&self) -> impl Iterator<Item = TransferId> + '_ {
+    pub fn reversed_payments(&self) -> impl Iterator<Item = TransferId> + '_ {
         self.payment_steps.values().filter_map(|step| match step {
             PaymentStep::TakesBack(payment) => Some(*payment),
             PaymentStep::CarriesOver(_) | PaymentStep::GivenUp => None,
@@ -240,7 +240,7 @@ impl Book {
 
     /// Marks transfers of the next command as cross-shard payments of amounts due on claims. As within one
     /// shard, no rule or limit blocks them. Called by a log owner that has this information.
-    pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
+    pub fn set_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
         self.remote_claim_payments = transfers;
     }
 }

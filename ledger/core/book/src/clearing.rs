@@ -2,7 +2,7 @@
 //!
 //! A payment between customers on different shards has a record on each shard, both under the payment's own
 //! id: from the payer to the clearing account of the shard pair, and from that account to the payee. Both
-//! records have a [`TransferFlags::ELSEWHERE`] flag and store the other shard's account in `pending_id`, so
+//! records have a [`TransferFlags::CROSS_SHARD`] flag and store the other shard's account in `pending_id`, so
 //! each identifies [payer and payee](as_asked). Until the payee's shard decides, the payer's shard holds the
 //! money [reserved](sent) without a record. A rejected payment consumes its id on both shards. Each shard
 //! holds its own part of a clearing account, and the parts sum to zero when no payment is in flight.
@@ -120,7 +120,7 @@ pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         credit_account_id: clearing,
         pending_id: TransferId::new(request.credit_account_id.get()),
-        flags: request.flags.with(TransferFlags::TO_ELSEWHERE),
+        flags: request.flags.with(TransferFlags::TO_OTHER_SHARD),
         timestamp: Timestamp::ZERO,
         ..*request
     }
@@ -131,7 +131,7 @@ pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         debit_account_id: clearing,
         pending_id: TransferId::new(request.debit_account_id.get()),
-        flags: request.flags.without(TransferFlags::TO_ELSEWHERE).with(TransferFlags::FROM_ELSEWHERE),
+        flags: request.flags.without(TransferFlags::TO_OTHER_SHARD).with(TransferFlags::FROM_OTHER_SHARD),
         timestamp: Timestamp::ZERO,
         ..*request
     }
@@ -149,23 +149,23 @@ pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStat
         debit_account_id: reservation.debit_account_id,
         amount: amount.unwrap_or_default(),
         user_data_32: amount.err().map_or(0, |reason| u32::from(reason.number())),
-        flags: TransferFlags::TO_ELSEWHERE.with(decision),
+        flags: TransferFlags::TO_OTHER_SHARD.with(decision),
         ..Transfer::default()
     }
 }
 
 /// Returns a record as the client submitted it: from payer to payee, regardless of their shards.
 pub fn as_submitted(record: &Transfer) -> Transfer {
-    if !record.flags.intersects(TransferFlags::ELSEWHERE) {
+    if !record.flags.intersects(TransferFlags::CROSS_SHARD) {
         return *record;
     }
     let remote_account = AccountId::new(record.pending_id.get());
-    let (debit_account_id, credit_account_id) = if record.flags.contains(TransferFlags::FROM_ELSEWHERE) {
+    let (debit_account_id, credit_account_id) = if record.flags.contains(TransferFlags::FROM_OTHER_SHARD) {
         (remote_account, record.credit_account_id)
     } else {
         (record.debit_account_id, remote_account)
     };
-    let flags = record.flags.without(TransferFlags::ELSEWHERE);
+    let flags = record.flags.without(TransferFlags::CROSS_SHARD);
     Transfer { debit_account_id, credit_account_id, pending_id: TransferId::ZERO, flags, ..*record }
 }
 

@@ -17,7 +17,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// A decoded log entry. The accompanying `stamp` is the timestamp of its last event: event `i` of `n` has
 /// `stamp - n + 1 + i`, so timestamps are unique and increase in event order. Commands whose events create
-/// several records use several timestamps per event; see [`Command::stamp_count`].
+/// several records use several timestamps per event; see [`Command::timestamp_count`].
 #[derive(Clone, Copy, Debug)]
 pub enum Command<'a> {
     /// Opens accounts. The reply is [`Reply::Accounts`].
@@ -213,7 +213,7 @@ impl<'a> Command<'a> {
     }
 
     /// Returns the number of timestamps that the command uses: one for each record that it can create.
-    pub fn stamp_count(&self) -> usize {
+    pub fn timestamp_count(&self) -> usize {
         match self {
             Command::OpenAccounts(events) => events.len().saturating_mul(2),
             Command::EndChains(events) => events.len().saturating_mul(EVENTS_MAX),

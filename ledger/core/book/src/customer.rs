@@ -198,7 +198,7 @@ pub(crate) fn available_balance(account: &Account) -> i128 {
 
 impl Customers {
     /// Returns the account's customer, if they have a record.
-    pub fn whose(&self, account: AccountId) -> Option<&Customer> {
+    pub fn owner_of(&self, account: AccountId) -> Option<&Customer> {
         self.by_number.get(&customer(account))
     }
 
@@ -228,12 +228,12 @@ impl Customers {
 
     /// Returns whether the account's customer is closed, so that nothing new can start for them.
     pub(crate) fn is_closed(&self, account: AccountId) -> bool {
-        self.whose(account).is_some_and(|entry| entry.record.state == CustomerState::Closed)
+        self.owner_of(account).is_some_and(|entry| entry.record.state == CustomerState::Closed)
     }
 
     /// Returns whether the record of the account's customer allows payments at all.
     pub(crate) fn may_pay(&self, account: AccountId) -> bool {
-        self.whose(account).is_none_or(|entry| entry.record.state == CustomerState::Active)
+        self.owner_of(account).is_none_or(|entry| entry.record.state == CustomerState::Active)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -273,7 +273,7 @@ impl Customers {
         ledger: LedgerCode,
         increase: i128,
     ) -> bool {
-        let Some(entry) = self.whose(account) else { return true };
+        let Some(entry) = self.owner_of(account) else { return true };
         entry.may_owe((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, increase))
     }
 

@@ -86,7 +86,7 @@ impl Slots {
 
     /// Returns whether one of the slots owns a pending transfer and so decides its outcome.
     pub fn decide(&self, pending: &Transfer) -> bool {
-        keeper(pending).is_some_and(|slot| self.has(slot))
+        owning_slot(pending).is_some_and(|slot| self.has(slot))
     }
 }
 
@@ -100,7 +100,7 @@ pub enum Side {
 }
 
 /// Returns the slot that owns a pending transfer: the payer's, or the payee's if the bank pays.
-pub fn keeper(pending: &Transfer) -> Option<Slot> {
+pub fn owning_slot(pending: &Transfer) -> Option<Slot> {
     match path(pending) {
         Path::Within(slot) | Path::Between(slot, _) => Some(slot),
         Path::WithPending => None,
@@ -164,6 +164,9 @@ pub fn path(transfer: &Transfer) -> Path {
         }
     }
 }
+
+#[doc(hidden)]
+pub use self::owning_slot as keeper;
 
 #[cfg(test)]
 mod tests {

@@ -90,7 +90,7 @@ pub use command::{
     AccountFilter, BalanceLine, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
     OpeningStatus, Outcome, QueryFilter, Receipt, Reply,
 };
-pub use day_end_item::DayEndItem;
+pub use day_end_item::{DayEndItem, DayEndTask};
 pub use home::Side;
 pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartPost};
 pub use loan::bank_days::BankDays;

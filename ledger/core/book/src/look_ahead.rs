@@ -41,14 +41,14 @@ pub(crate) fn look_ahead(accounts: &Accounts, deposits: &Deposits, tail: &Tail, 
 /// record is written.
 fn is_outgoing_reservation(transfer: &Transfer) -> bool {
     let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-    transfer.flags.contains(TransferFlags::TO_ELSEWHERE) && !transfer.flags.intersects(resolving_flags)
+    transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) && !transfer.flags.intersects(resolving_flags)
 }
 
 /// Prefetches for decisions on cross-shard payments, whose pending entries are scattered over whichever slots
 /// were free.
 #[cold]
 pub(crate) fn look_ahead_for_decisions(pendings: &Pendings, transfers: &[Transfer]) {
-    let is_decision = |transfer: &&Transfer| transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
+    let is_decision = |transfer: &&Transfer| transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
     let hashes = || transfers.iter().filter(is_decision).map(|transfer| hash_of(transfer.id.get()));
     core::hint::black_box(hashes().fold(0, |sink, hash| sink ^ pendings.peek(hash)));
     core::hint::black_box(hashes().fold(0, |sink, hash| sink ^ pendings.peek_pending(hash)));

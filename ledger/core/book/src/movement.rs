@@ -61,7 +61,7 @@ impl Movement {
     }
 
     /// The inverse of [`Movement::post`]: restores the balances from before the record.
-    pub fn take_back(self, balances: &mut Balances, side: AccountSide) -> bool {
+    pub fn revert(self, balances: &mut Balances, side: AccountSide) -> bool {
         let (pending, posted) = side.select(balances);
         add(pending, self.released) & subtract(pending, self.reserved) & subtract(posted, self.posted)
     }
@@ -92,7 +92,7 @@ mod tests {
             let mut balances = before;
             assert!(movement.post(&mut balances, AccountSide::Debit));
             let after = (balances.debits_pending.get(), balances.debits_posted.get());
-            assert!(movement.take_back(&mut balances, AccountSide::Debit));
+            assert!(movement.revert(&mut balances, AccountSide::Debit));
             assert_eq!(balances, before);
             after
         };

@@ -180,7 +180,7 @@ impl NonMoneyReader {
     }
 
     /// Discards the partial record because its next parts are missing.
-    pub fn lose(&mut self) {
+    pub fn discard_partial(&mut self) {
         self.partial = None;
     }
 

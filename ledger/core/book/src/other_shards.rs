@@ -17,7 +17,7 @@ impl Book {
     }
 
     /// Sets the part of a product's limits that other shards hold. It applies until it is set again.
-    pub fn set_lent_elsewhere(&mut self, product: ProductId, usage: ProductUsage) {
+    pub fn set_remote_usage(&mut self, product: ProductId, usage: ProductUsage) {
         if let Some(versions) = self.loans.products.get_mut(&product) {
             versions.elsewhere = usage;
         }

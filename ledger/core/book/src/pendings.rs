@@ -4,7 +4,7 @@
 //! stays in the journal permanently. Free table slots are zeroed records, which are rediscovered after a
 //! restart.
 //!
-//! An in-flight payment to another shard ([`TransferFlags::TO_ELSEWHERE`]) is also stored here. It has no
+//! An in-flight payment to another shard ([`TransferFlags::TO_OTHER_SHARD`]) is also stored here. It has no
 //! journal record yet, is resolved by its id alone, and never expires.
 
 use crate::account::Balances;
@@ -38,7 +38,7 @@ const _: () = assert!(size_of::<Pending>() == 144);
 impl Pending {
     /// Returns whether the transfer has a journal record. An in-flight cross-shard payment has none.
     pub fn is_recorded(&self) -> bool {
-        !self.transfer.flags.contains(TransferFlags::TO_ELSEWHERE)
+        !self.transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
     }
 
     /// Returns the expiry time, or `None` if the transfer never expires.
@@ -149,7 +149,7 @@ impl Pendings {
         self.recorded.add(pending.debit, AccountSide::Debit, pending.transfer.amount);
         self.recorded.add(pending.credit, AccountSide::Credit, pending.transfer.amount);
         if let Some(expires_at) = pending.expires_at()
-            && self.decides(pending)
+            && self.owns(pending)
         {
             self.expiries.insert((expires_at, timestamp), position);
         }
@@ -159,14 +159,14 @@ impl Pendings {
     }
 
     /// Returns whether this book owns a pending transfer and so decides its outcome.
-    pub fn decides(&self, pending: &Pending) -> bool {
+    pub fn owns(&self, pending: &Pending) -> bool {
         self.owned_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
     }
 
     /// Returns the number of open pending transfers, without the frozen copies of those that another shard has
     /// decided since a split.
     pub fn owned_len(&self) -> usize {
-        self.table.iter().filter(|pending| !pending.transfer.id.is_zero() && self.decides(pending)).count()
+        self.table.iter().filter(|pending| !pending.transfer.id.is_zero() && self.owns(pending)).count()
     }
 
     /// Restricts expiry on this shard to the pending transfers of these slots.
@@ -176,7 +176,7 @@ impl Pendings {
         for position in 0..self.table.len() {
             let pending = *self.table.get(position);
             if let Some(expires_at) = pending.expires_at()
-                && self.decides(&pending)
+                && self.owns(&pending)
             {
                 self.expiries.insert((expires_at, pending.transfer.timestamp), position);
             }

@@ -30,7 +30,7 @@ pub fn plant_arrival(id: u128) {
 
 fn fails_on_arrival(event: &Transfer) -> bool {
     let failing_ids = FAILING_ARRIVAL_IDS.lock().unwrap_or_else(PoisonError::into_inner);
-    event.flags.contains(TransferFlags::FROM_ELSEWHERE) && failing_ids.contains(&event.id.get())
+    event.flags.contains(TransferFlags::FROM_OTHER_SHARD) && failing_ids.contains(&event.id.get())
 }
 
 fn is_injected(id: u128) -> bool {

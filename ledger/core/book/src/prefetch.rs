@@ -12,7 +12,7 @@ use crate::command::Command;
 use crate::loan::command::LoanCommand;
 use crate::outcome::EVENTS_MAX;
 use crate::quantity::{Timestamp, TransferId};
-use crate::reversal::{previous_attempt_id, takes_back};
+use crate::reversal::{previous_attempt_id, reversed_payment_id};
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,7 +37,7 @@ impl Named {
                     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
                 // The event that resolves a cross-shard payment refers to a payment that has no record yet.
                 let resolves_cross_shard = |event: &&Transfer| {
-                    event.flags.contains(TransferFlags::TO_ELSEWHERE)
+                    event.flags.contains(TransferFlags::TO_OTHER_SHARD)
                         && event.flags.intersects(resolving_flags)
                 };
                 keys.ids.reserve(events.len());
@@ -47,8 +47,8 @@ impl Named {
                     .iter()
                     .filter(|event| event.flags.intersects(resolving_flags) && !resolves_cross_shard(event));
                 keys.pending_ids.extend(resolving.map(|event| event.pending_id));
-                events.iter().for_each(|event| keys.note_reversal(event));
-                if events.iter().any(|event| takes_back(event).is_some()) {
+                events.iter().for_each(|event| keys.add_reversal(event));
+                if events.iter().any(|event| reversed_payment_id(event).is_some()) {
                     // The exchange legs between the bank's own accounts are reversed under ids that do not
                     // identify the original.
                     let legs = events.iter().filter(|event| event.code.get() == EXCHANGE_CODE);
@@ -84,14 +84,14 @@ impl Named {
     }
 
     /// Adds the payment that a transfer reverses, if any, and the previous attempt to reverse it.
-    pub fn note_reversal(&mut self, transfer: &Transfer) {
-        let Some(payment) = takes_back(transfer) else { return };
-        self.note_taken_back(payment);
+    pub fn add_reversal(&mut self, transfer: &Transfer) {
+        let Some(payment) = reversed_payment_id(transfer) else { return };
+        self.add_reversed_payment(payment);
         self.pending_ids.extend(previous_attempt_id(transfer));
     }
 
     /// Adds a payment that the command reverses, whichever shard its payer is on.
-    pub fn note_taken_back(&mut self, payment: TransferId) {
+    pub fn add_reversed_payment(&mut self, payment: TransferId) {
         self.ids.push(step_id(payment, Step::Leg));
         self.pending_ids.push(payment);
     }
@@ -114,7 +114,7 @@ pub struct Prefetch {
 
 impl Prefetch {
     /// Returns an empty prefetch, for when nothing was found or nothing is sealed yet.
-    pub fn nothing() -> Self {
+    pub fn empty() -> Self {
         Self::default()
     }
 
@@ -129,7 +129,7 @@ impl Prefetch {
     }
 
     /// Records that a sealed transfer has exactly this timestamp. Only imported accounts need this.
-    pub fn add_stamp(&mut self, timestamp: Timestamp) {
+    pub fn add_timestamp(&mut self, timestamp: Timestamp) {
         self.timestamps.insert(timestamp);
     }
 

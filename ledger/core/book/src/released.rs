@@ -1,15 +1,34 @@
 //! Aliases that keep the method names of earlier releases for the programs that use them.
 
-use crate::account::Balances;
+#![allow(missing_docs, reason = "each is an alias of the item that it names")]
+
+use crate::account::{AccountFlags, Balances};
+use crate::accounts::Accounts;
+use crate::agreement::command::AgreementAction;
+use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::command::{AccountFilter, BalanceLine, QueryFilter};
+use crate::callers::RecordedCallers;
+use crate::command::{AccountFilter, BalanceLine, Command, QueryFilter};
+use crate::customer::{Customer, Customers};
+use crate::day_end_item::{DayEndItem, DayEndTask};
 use crate::home::{Side, Slots};
-use crate::quantity::{AccountSlot, RecordNumber, Timestamp};
+use crate::movement::{AccountSide, Movement};
+use crate::non_money::NonMoneyReader;
+use crate::payment_files::{BatchEntry, Batches, Instruction, StandingInstructions};
+use crate::pendings::{Pending, Pendings};
+use crate::prefetch::{Named, Prefetch};
+use crate::purpose::register::Held;
+use crate::purpose::{PaymentStep, RemotePayee};
+use crate::quantity::{AccountId, AccountSlot, BusinessDate, RecordNumber, Timestamp, TransferId};
+use crate::read::TimestampRange;
+use crate::receivables::order::{Passing, ReceivableAction};
+use crate::receivables::register::Receivables;
+use crate::status::CreateTransferStatus;
 use crate::tail::Tail;
-use crate::transfer::Transfer;
+use crate::transfer::{Transfer, TransferFlags};
+use std::collections::{BTreeMap, BTreeSet};
 
 #[doc(hidden)]
-#[allow(missing_docs, reason = "each is an alias of the method that it calls")]
 impl Book {
     pub fn young(&self) -> &Tail {
         self.tail()
@@ -24,7 +43,7 @@ impl Book {
     }
 
     pub fn young_number_at_stamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
-        self.tail_number_at_stamp(timestamp)
+        self.tail_number_at_timestamp(timestamp)
     }
 
     pub fn young_balances_before(&self, slot: AccountSlot, number: RecordNumber) -> Option<Balances> {
@@ -46,4 +65,248 @@ impl Book {
     pub fn part_loans(&mut self, moving: &Slots, side: Side) {
         self.split_loans(moving, side);
     }
+
+    pub fn tail_standing(&self, number: RecordNumber, visit: impl FnMut(AccountSlot, Balances)) {
+        self.visit_balances_before(number, visit);
+    }
+
+    pub fn asked_by(&mut self, name: &str) {
+        self.set_caller(name);
+    }
+
+    pub fn asks(&self) -> &str {
+        self.caller()
+    }
+
+    pub fn callers_told(&self) -> &RecordedCallers {
+        self.recorded_callers()
+    }
+
+    pub fn stamp_count(&self, command: &Command<'_>) -> usize {
+        self.timestamp_count(command)
+    }
+
+    pub fn set_aside_in_day_end(&mut self, item: DayEndItem) {
+        self.quarantine_day_end_task(item.into());
+    }
+
+    pub fn day_end_item(&self) -> Option<DayEndItem> {
+        self.day_end_task().and_then(DayEndTask::item)
+    }
+
+    pub fn id_of(&self, item: DayEndItem) -> u128 {
+        self.day_end_task_id(item.into())
+    }
+
+    pub fn sales_taken_back(&self, command: &Command<'_>) -> Vec<Transfer> {
+        self.sale_reversals(command)
+    }
+
+    pub fn behave(&mut self, version: Behaviour) {
+        self.set_behaviour(version);
+    }
+
+    pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
+        self.set_remote_payees(payees);
+    }
+
+    pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
+        self.set_payment_steps(steps);
+    }
+
+    pub fn taken_back(&self) -> impl Iterator<Item = TransferId> + '_ {
+        self.reversed_payments()
+    }
+
+    pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
+        self.set_claim_payments(transfers);
+    }
+
+    pub fn tell_grants(&mut self, grants: &str) {
+        self.record_grants(grants);
+    }
+
+    pub fn said_value_dates(&self, account_id: Option<AccountId>) -> BTreeMap<TransferId, BusinessDate> {
+        self.explicit_value_dates(account_id)
+    }
+
+    pub fn tail_number_at_stamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
+        self.tail_number_at_timestamp(timestamp)
+    }
+
+    pub fn rest_payments(&self, limit: usize) -> Vec<Transfer> {
+        self.remainder_payments(limit)
+    }
+}
+
+#[doc(hidden)]
+impl Batches {
+    pub fn standing(&self) -> &StandingInstructions {
+        self.standing_instructions()
+    }
+}
+
+#[doc(hidden)]
+impl Accounts {
+    pub fn last_stamp(&self) -> Timestamp {
+        self.last_timestamp()
+    }
+
+    pub fn slot_at_stamp(&self, timestamp: Timestamp) -> usize {
+        self.slot_at_timestamp(timestamp)
+    }
+
+    pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
+        self.has_timestamp(timestamp)
+    }
+}
+
+#[doc(hidden)]
+impl Tail {
+    pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
+        self.has_timestamp(timestamp)
+    }
+
+    pub fn last_transfer_stamp(&self) -> Timestamp {
+        self.last_transfer_timestamp()
+    }
+}
+
+#[doc(hidden)]
+impl Command<'_> {
+    pub fn stamp_count(&self) -> usize {
+        self.timestamp_count()
+    }
+}
+
+#[doc(hidden)]
+impl Customers {
+    pub fn whose(&self, account: AccountId) -> Option<&Customer> {
+        self.owner_of(account)
+    }
+}
+
+#[doc(hidden)]
+impl Movement {
+    pub fn take_back(self, balances: &mut Balances, side: AccountSide) -> bool {
+        self.revert(balances, side)
+    }
+}
+
+#[doc(hidden)]
+impl NonMoneyReader {
+    pub fn lose(&mut self) {
+        self.discard_partial();
+    }
+}
+
+#[doc(hidden)]
+impl AgreementAction {
+    pub const fn is_the_banks(&self) -> bool {
+        self.is_bank_wide()
+    }
+}
+
+#[doc(hidden)]
+impl BatchEntry {
+    pub fn fault(&self, key: u128) -> Option<String> {
+        self.violated_invariant(key)
+    }
+}
+
+#[doc(hidden)]
+impl Instruction {
+    pub fn fault(&self, name: &str) -> Option<String> {
+        self.violated_invariant(name)
+    }
+}
+
+#[doc(hidden)]
+impl Receivables {
+    pub fn faults(&self) -> Vec<String> {
+        self.violated_invariants()
+    }
+}
+
+#[doc(hidden)]
+impl StandingInstructions {
+    pub fn begun(&self) -> BusinessDate {
+        self.last_started_day()
+    }
+}
+
+#[doc(hidden)]
+impl Pendings {
+    pub fn decides(&self, pending: &Pending) -> bool {
+        self.owns(pending)
+    }
+}
+
+#[doc(hidden)]
+impl Named {
+    pub fn note_reversal(&mut self, transfer: &Transfer) {
+        self.add_reversal(transfer);
+    }
+
+    pub fn note_taken_back(&mut self, payment: TransferId) {
+        self.add_reversed_payment(payment);
+    }
+}
+
+#[doc(hidden)]
+impl Prefetch {
+    pub fn nothing() -> Self {
+        Self::empty()
+    }
+
+    pub fn add_stamp(&mut self, timestamp: Timestamp) {
+        self.add_timestamp(timestamp);
+    }
+}
+
+#[doc(hidden)]
+impl Held {
+    pub fn waits_for(&self) -> impl Iterator<Item = AccountId> + '_ {
+        self.missing_approvers()
+    }
+}
+
+#[doc(hidden)]
+impl TimestampRange {
+    pub fn asked(min: Timestamp, max: Timestamp) -> Option<Self> {
+        Self::from_filter(min, max)
+    }
+}
+
+#[doc(hidden)]
+impl ReceivableAction {
+    pub fn passing(&self) -> Option<&Passing> {
+        self.assignment()
+    }
+}
+
+#[doc(hidden)]
+impl CreateTransferStatus {
+    pub const OF_RULES: &'static [Self] = Self::RULE_REJECTIONS;
+    pub const OF_SEVERAL_SHARDS: &'static [Self] = Self::MULTI_SHARD_REJECTIONS;
+
+    pub const fn comes_after_the_id(self) -> bool {
+        self.is_checked_after_id()
+    }
+
+    pub fn tells_of_the_id(self) -> bool {
+        self.means_id_is_used()
+    }
+}
+
+#[doc(hidden)]
+impl AccountFlags {
+    pub const AGREED: Self = Self::RESTRICTED;
+}
+
+#[doc(hidden)]
+impl TransferFlags {
+    pub const ELSEWHERE: Self = Self::CROSS_SHARD;
+    pub const FROM_ELSEWHERE: Self = Self::FROM_OTHER_SHARD;
+    pub const TO_ELSEWHERE: Self = Self::TO_OTHER_SHARD;
 }

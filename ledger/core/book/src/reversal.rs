@@ -28,7 +28,7 @@ pub fn further_reversal_id(payment: TransferId, rejected: u64) -> TransferId {
 }
 
 /// The number of rejected attempts after which a payment can no longer be reversed.
-pub const TRIES_MAX: u64 = 100;
+pub const REVERSAL_ATTEMPTS_MAX: u64 = 100;
 
 /// Returns whether an id is a version 5 UUID. This filter avoids hashing most ids that are not reversals.
 fn may_be_reversal_id(id: TransferId) -> bool {
@@ -36,7 +36,7 @@ fn may_be_reversal_id(id: TransferId) -> bool {
 }
 
 /// Returns the payment that a transfer reverses, as determined by its id.
-pub fn takes_back(transfer: &Transfer) -> Option<TransferId> {
+pub fn reversed_payment_id(transfer: &Transfer) -> Option<TransferId> {
     let payment = TransferId::new(transfer.user_data_128);
     let is_candidate = may_be_reversal_id(transfer.id) && !payment.is_zero();
     (is_candidate && further_reversal_id(payment, transfer.user_data_64) == transfer.id).then_some(payment)
@@ -45,7 +45,7 @@ pub fn takes_back(transfer: &Transfer) -> Option<TransferId> {
 /// Returns the number of rejected attempts to reverse `payment` before the attempt with this id, or `None` if
 /// the id is not such an attempt.
 pub(crate) fn attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
-    let mut attempts = 0..if may_be_reversal_id(id) { TRIES_MAX } else { 0 };
+    let mut attempts = 0..if may_be_reversal_id(id) { REVERSAL_ATTEMPTS_MAX } else { 0 };
     attempts.find(|rejected| further_reversal_id(payment, *rejected) == id)
 }
 
@@ -58,7 +58,7 @@ pub(crate) fn previous_attempt_id(transfer: &Transfer) -> Option<TransferId> {
 
 /// Returns the payment that a record reverses, either directly or as a leg of the reversing transfer.
 pub fn returned_payment(record: &Transfer) -> Option<TransferId> {
-    takes_back(record).or_else(|| {
+    reversed_payment_id(record).or_else(|| {
         let payment = TransferId::new(record.user_data_128);
         let is_leg = is_clearing(record.debit_account_id)
             && !payment.is_zero()
@@ -72,6 +72,9 @@ pub(crate) fn is_reversal(record: &Transfer) -> bool {
     returned_payment(record).is_some()
 }
 
+#[doc(hidden)]
+pub use self::{REVERSAL_ATTEMPTS_MAX as TRIES_MAX, reversed_payment_id as takes_back};
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -82,13 +85,13 @@ mod tests {
         // `uuid5(UUID(int=7), "reversal")`, calculated with Python's standard library.
         let id = TransferId::new(FIRST_ID);
         let reversal = Transfer { id, user_data_128: 7, ..Transfer::default() };
-        assert_eq!((reversal_id(paid), takes_back(&reversal)), (id, Some(paid)));
+        assert_eq!((reversal_id(paid), reversed_payment_id(&reversal)), (id, Some(paid)));
         let retry = Transfer { id: TransferId::new(SECOND_ID), user_data_64: 1, ..reversal };
-        assert_eq!((takes_back(&retry), previous_attempt_id(&retry)), (Some(paid), Some(id)));
+        assert_eq!((reversed_payment_id(&retry), previous_attempt_id(&retry)), (Some(paid), Some(id)));
         assert_eq!([id, retry.id, paid].map(|id| attempts_before(id, paid)), [Some(0), Some(1), None]);
-        assert_eq!(takes_back(&Transfer { user_data_64: 1, ..reversal }), None);
-        assert_eq!(takes_back(&Transfer { user_data_128: 8, ..reversal }), None);
-        assert_eq!(takes_back(&Transfer { user_data_128: 0, ..reversal }), None);
+        assert_eq!(reversed_payment_id(&Transfer { user_data_64: 1, ..reversal }), None);
+        assert_eq!(reversed_payment_id(&Transfer { user_data_128: 8, ..reversal }), None);
+        assert_eq!(reversed_payment_id(&Transfer { user_data_128: 0, ..reversal }), None);
         let leg = Transfer { id: step_id(id, Step::Leg), ..reversal };
         assert!(!is_reversal(&leg), "a leg that does not debit a clearing account is not a reversal");
     }

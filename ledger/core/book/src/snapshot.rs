@@ -130,7 +130,7 @@ impl Book {
         let loan_counts = self.loans.register.counts();
         let header = Header {
             clock: self.clock,
-            last_transfer_stamp: self.tail.last_transfer_stamp(),
+            last_transfer_stamp: self.tail.last_transfer_timestamp(),
             accounts: count(self.accounts.table.len()),
             limits: count(self.accounts.limits.len()),
             pendings: count(self.pendings.table.len()),

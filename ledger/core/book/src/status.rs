@@ -290,12 +290,12 @@ named! {
 
 impl CreateTransferStatus {
     /// Rejections that occur only in a cluster with several shards. A single book never returns them.
-    pub const OF_SEVERAL_SHARDS: &'static [Self] =
+    pub const MULTI_SHARD_REJECTIONS: &'static [Self] =
         &[Self::LinkedEventsCrossShards, Self::ImportedEventCrossesShards];
 
     /// Rejections caused by a spending rule or hold on the debit account, by a customer record, or by the
     /// rules for reversals.
-    pub const OF_RULES: &'static [Self] = &[
+    pub const RULE_REJECTIONS: &'static [Self] = &[
         Self::DebitAccountIsDormant,
         Self::CustomerMayNotPay,
         Self::ExceedsCustomerDayMax,
@@ -318,13 +318,13 @@ impl CreateTransferStatus {
 
     /// Returns whether this rejection is checked after the id checks, which implies that the id was unused
     /// until now.
-    pub const fn comes_after_the_id(self) -> bool {
+    pub const fn is_checked_after_id(self) -> bool {
         self.number() > Self::IdAlreadyFailed.number()
     }
 
     /// Returns whether the status means that the id is already used: by the same transfer, a different one,
     /// or a permanently rejected one.
-    pub fn tells_of_the_id(self) -> bool {
+    pub fn means_id_is_used(self) -> bool {
         (Self::ExistsWithDifferentFlags..=Self::IdAlreadyFailed).contains(&self)
     }
 

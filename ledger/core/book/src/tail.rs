@@ -87,7 +87,7 @@ impl Tail {
     }
 
     /// Returns the timestamp of the most recent transfer, or zero if there is none.
-    pub fn last_transfer_stamp(&self) -> Timestamp {
+    pub fn last_transfer_timestamp(&self) -> Timestamp {
         self.last_transfer_timestamp
     }
 
@@ -139,7 +139,7 @@ impl Tail {
     }
 
     /// Returns whether a transfer in the tail has exactly this timestamp.
-    pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
+    pub fn has_timestamp(&self, timestamp: Timestamp) -> bool {
         self.chunks().any(|chunk| {
             let first = chunk.records.partition_point(|record| record.timestamp < timestamp);
             chunk.records[first..]

@@ -48,11 +48,11 @@ impl TransferFlags {
     /// Only in the journal and on unrecorded reservations: the payee is on another shard. `pending_id` holds
     /// the payee's account, and a clearing account takes its place on this shard; see
     /// [`clearing`](crate::clearing).
-    pub const TO_ELSEWHERE: Self = Self(1 << 9);
+    pub const TO_OTHER_SHARD: Self = Self(1 << 9);
     /// Only in the journal: the payer is on another shard.
-    pub const FROM_ELSEWHERE: Self = Self(1 << 10);
+    pub const FROM_OTHER_SHARD: Self = Self(1 << 10);
     /// Both cross-shard flags.
-    pub const ELSEWHERE: Self = Self(Self::TO_ELSEWHERE.0 | Self::FROM_ELSEWHERE.0);
+    pub const CROSS_SHARD: Self = Self(Self::TO_OTHER_SHARD.0 | Self::FROM_OTHER_SHARD.0);
     /// Only in the journal: the record is part of a [non-money record](crate::non_money), not a transfer.
     pub const NON_MONEY: Self = Self(1 << 13);
     /// The name of [`Self::NON_MONEY`] in the first release.
@@ -124,6 +124,6 @@ impl Transfer {
 
     /// Returns the id of the pending transfer that this journal record ends, or zero if it ends none.
     pub const fn ended_id(&self) -> TransferId {
-        if self.flags.intersects(TransferFlags::ELSEWHERE) { TransferId::ZERO } else { self.pending_id }
+        if self.flags.intersects(TransferFlags::CROSS_SHARD) { TransferId::ZERO } else { self.pending_id }
     }
 }

@@ -40,8 +40,8 @@ fn put_product_status(product: &Product) -> ProductStatus {
     }
     let body = command.encode();
     let command = Command::decode(kind::LOANS, &body).expect("an admitted command can be decoded");
-    let timestamp_count = command.stamp_count() as u64;
-    let reply = Book::new().apply(&command, Timestamp::new(1 + timestamp_count), &Prefetch::nothing());
+    let timestamp_count = command.timestamp_count() as u64;
+    let reply = Book::new().apply(&command, Timestamp::new(1 + timestamp_count), &Prefetch::empty());
     let Reply::Loans(LoanReply::Product(outcome)) = reply else { panic!("expected a product reply") };
     outcome.status
 }
@@ -94,7 +94,7 @@ fn undecodable_entry_only_advances_the_clock() {
         let command = Command::of_log(number, body).unwrap();
         assert_eq!(command.encode(), (number, body), "an undecodable entry round-trips unchanged");
         let mut book = Book::new();
-        assert_eq!(book.apply(&command, Timestamp::new(7), &Prefetch::nothing()), Reply::Done);
+        assert_eq!(book.apply(&command, Timestamp::new(7), &Prefetch::empty()), Reply::Done);
         assert_eq!((book.clock(), book.accounts().len()), (Timestamp::new(7), 0));
     }
     assert!(Command::of_log(u16::MAX, &[]).is_err(), "a command kind from a newer release is an error");
@@ -117,7 +117,7 @@ fn behaviour_version_never_decreases() {
         let version = Behaviour::new(version);
         let (number, body) = Command::Behave(&version).encode();
         let command = Command::decode(number, body).unwrap();
-        assert_eq!(book.apply(&command, Timestamp::new(1), &Prefetch::nothing()), Reply::Done);
+        assert_eq!(book.apply(&command, Timestamp::new(1), &Prefetch::empty()), Reply::Done);
         assert_eq!(book.behaviour().get(), in_force);
     }
 }

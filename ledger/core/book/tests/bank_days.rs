@@ -17,8 +17,8 @@ fn checkpoint(days: &[&str]) -> (Header, Vec<TablePage>) {
     for through in days {
         let body = LoanCommand::DayEnd { through: date(through), loans_max: 0 }.encode();
         let command = Command::Loans(&body);
-        clock += u64::try_from(command.stamp_count()).unwrap();
-        book.apply(&command, Timestamp::new(clock), &Prefetch::nothing());
+        clock += u64::try_from(command.timestamp_count()).unwrap();
+        book.apply(&command, Timestamp::new(clock), &Prefetch::empty());
     }
     let frozen = book.freeze();
     let mut pages = frozen.pages;
@@ -67,11 +67,11 @@ fn first_day_end_keeps_the_date_of_todays_postings() {
     let noon = u64::try_from(today.get()).unwrap() * 86_400_000_000_000 + 43_200_000_000_000;
     for (version, expected) in [(Behaviour::FIFTH, "2026-03-02"), (Behaviour::FOURTH, "2026-03-01")] {
         let mut book = Book::new();
-        book.behave(version);
+        book.set_behaviour(version);
         let body = LoanCommand::DayEnd { through: date("2026-03-01"), loans_max: 0 }.encode();
         let command = Command::Loans(&body);
-        let timestamp = Timestamp::new(noon + u64::try_from(command.stamp_count()).unwrap());
-        book.apply(&command, timestamp, &Prefetch::nothing());
+        let timestamp = Timestamp::new(noon + u64::try_from(command.timestamp_count()).unwrap());
+        book.apply(&command, timestamp, &Prefetch::empty());
         assert_eq!(book.loans().business_date(), Some(today));
         assert_eq!(book.loans().days().day_of(Timestamp::new(noon)), date(expected), "{version}");
     }

@@ -15,12 +15,12 @@ fn pay(book: &mut Book, id: u128) {
         code: Code::new(1),
         ..Transfer::default()
     };
-    book.apply(&Command::CreateTransfers(&[transfer]), timestamp, &Prefetch::nothing());
+    book.apply(&Command::CreateTransfers(&[transfer]), timestamp, &Prefetch::empty());
 }
 
 fn caller(book: &Book, id: u128) -> Option<String> {
     let record = book.tail().find(TransferId::new(id))?;
-    book.tail_caller_before(book.tail_number_at_stamp(record.timestamp)?)
+    book.tail_caller_before(book.tail_number_at_timestamp(record.timestamp)?)
 }
 
 #[test]
@@ -32,21 +32,21 @@ fn the_caller_is_found_near_each_record() {
         code: Code::new(1),
         ..Account::default()
     };
-    book.apply(&Command::CreateAccounts(&[account(1), account(2)]), Timestamp::new(2), &Prefetch::nothing());
+    book.apply(&Command::CreateAccounts(&[account(1), account(2)]), Timestamp::new(2), &Prefetch::empty());
     pay(&mut book, 1);
-    assert_eq!(book.callers_told().since, None, "the first release records no callers");
-    book.behave(Behaviour::SECOND);
+    assert_eq!(book.recorded_callers().since, None, "the first release records no callers");
+    book.set_behaviour(Behaviour::SECOND);
     pay(&mut book, 2);
     assert_eq!(
         (book.tail().next_number().get(), caller(&book, 2)),
         (2, None),
         "no caller has been named yet"
     );
-    book.asked_by("person/clerk-1");
+    book.set_caller("person/clerk-1");
     for id in 3..=u128::from(CALLER_RECORD_INTERVAL) + 10 {
         pay(&mut book, id);
     }
-    book.asked_by("");
+    book.set_caller("");
     pay(&mut book, 1 << 20);
     assert_eq!(caller(&book, 3).as_deref(), Some("person/clerk-1"));
     assert_eq!(caller(&book, u128::from(CALLER_RECORD_INTERVAL) + 9).as_deref(), Some("person/clerk-1"));
@@ -54,11 +54,11 @@ fn the_caller_is_found_near_each_record() {
     let non_money_records =
         book.tail().open_chunk().records.iter().filter(|record| record.code.get() == CALLER_CODE);
     assert_eq!(non_money_records.count(), 3, "recorded, repeated, and then recorded as empty");
-    book.behave(Behaviour::FIFTH);
+    book.set_behaviour(Behaviour::FIFTH);
     for id in 0..CALLER_RECORD_INTERVAL {
         pay(&mut book, (2 << 20) + u128::from(id));
     }
     assert_eq!(caller(&book, (2 << 20) + u128::from(CALLER_RECORD_INTERVAL) - 1).as_deref(), Some(""));
-    let records_since = book.tail().next_number().get() - book.callers_told().told_at.get();
+    let records_since = book.tail().next_number().get() - book.recorded_callers().told_at.get();
     assert!(records_since < CALLER_RECORD_INTERVAL, "an empty caller is also repeated");
 }

@@ -26,14 +26,14 @@ fn transfer(id: u128, flags: TransferFlags) -> Transfer {
 
 fn apply(book: &mut Book, events: &[Transfer]) -> Reply {
     let timestamp = Timestamp::new(book.clock().get() + events.len() as u64);
-    book.apply(&Command::CreateTransfers(events), timestamp, &Prefetch::nothing())
+    book.apply(&Command::CreateTransfers(events), timestamp, &Prefetch::empty())
 }
 
 #[test]
 fn checkpoint_excludes_concurrent_writes() {
     let mut book = Book::new();
     let accounts = [account(1), account(2), account(3)];
-    book.apply(&Command::CreateAccounts(&accounts), Timestamp::new(100), &Prefetch::nothing());
+    book.apply(&Command::CreateAccounts(&accounts), Timestamp::new(100), &Prefetch::empty());
     apply(&mut book, &[transfer(1, TransferFlags::NONE), transfer(2, TransferFlags::PENDING)]);
     let frozen = book.freeze();
     let balances_at_freeze = book.account(AccountId::new(2));

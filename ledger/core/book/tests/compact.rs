@@ -160,8 +160,8 @@ impl Fixture {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += u64::try_from(command.stamp_count()).unwrap();
-        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+        self.clock += u64::try_from(command.timestamp_count()).unwrap();
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty())
     }
 
     fn loans(&mut self, command: &LoanCommand) -> LoanReply {
@@ -342,7 +342,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     let mut fixtures = vec![Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
     let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };
     for fixture in &mut fixtures {
-        fixture.book.behave(behaviour);
+        fixture.book.set_behaviour(behaviour);
     }
     let products: Vec<Product> = (100..100 + PRODUCTS)
         .map(|id| {

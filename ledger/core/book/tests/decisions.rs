@@ -43,8 +43,8 @@ fn statuses(fixture: &mut World, command: &AgreementCommand) -> Vec<Status> {
     assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(command));
     let body = command.encode();
     let command = Command::Agreements(&body);
-    fixture.clock += u64::try_from(command.stamp_count()).unwrap();
-    let reply = fixture.book.apply(&command, Timestamp::new(fixture.clock), &Prefetch::nothing());
+    fixture.clock += u64::try_from(command.timestamp_count()).unwrap();
+    let reply = fixture.book.apply(&command, Timestamp::new(fixture.clock), &Prefetch::empty());
     let Reply::Agreements(outcomes) = reply else { panic!("unexpected reply: {reply:?}") };
     outcomes.into_iter().map(|outcome| outcome.status).collect()
 }
@@ -178,7 +178,7 @@ fn shared_data_requires_customer_opt_in() {
         [(Behaviour::THIRD, Status::Created), (Behaviour::FOURTH, Status::CustomerSharesNoFacts)]
     {
         let mut fixture = World::new(&microloan());
-        fixture.book.behave(version);
+        fixture.book.set_behaviour(version);
         assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "the customer has no record");
         apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(false))));
         assert_eq!(decide(&mut fixture, &decision_with(2)), rejected);

@@ -57,7 +57,7 @@ impl Bank {
     /// Creates a bank with the given behaviour version.
     fn with_behaviour(version: Behaviour) -> Self {
         let mut book = Book::new();
-        book.behave(version);
+        book.set_behaviour(version);
         let mut bank = Self {
             book,
             transfers: 0,
@@ -72,8 +72,8 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.timestamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
     }
 
     fn deposit(&mut self, command: &AgreementCommand) -> Status {

@@ -21,7 +21,7 @@ const FUNDER: Role = Role::Funder0;
 fn funded(behaviour: Behaviour) -> World {
     let funders = vec![Funder { id: 1, share: percent("50") }];
     let mut fixture = World::new(&Product { funders, ..microloan() });
-    fixture.book.behave(behaviour);
+    fixture.book.set_behaviour(behaviour);
     assert_eq!(fixture.lend("2018-09-11", 1_000_000), LoanStatus::Created);
     fixture
 }
@@ -42,7 +42,7 @@ fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u12
     let reply = fixture.book.apply(
         &Command::CreateTransfers(&[transfer]),
         Timestamp::new(fixture.clock),
-        &Prefetch::nothing(),
+        &Prefetch::empty(),
     );
     let Reply::Transfers(outcomes) = reply else { panic!("expected a transfers reply") };
     outcomes[0].status
@@ -130,7 +130,7 @@ fn existing_loans_use_new_sharing_rule_from_next_day() {
     );
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(pay(&mut fixture, (CASH, funder), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
-    fixture.book.behave(Behaviour::FIFTH);
+    fixture.book.set_behaviour(Behaviour::FIFTH);
     assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
     fixture.day_end("2018-10-11");
     assert_eq!(fixture.control_balance(Role::InterestReceivable), 7_500);

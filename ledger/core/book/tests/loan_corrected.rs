@@ -23,7 +23,7 @@ use world::{ANNA, World, date, microloan, opening, percent};
 
 fn world(product: &Product, behaviour: Behaviour) -> World {
     let mut world = World::new(product);
-    world.book.behave(behaviour);
+    world.book.set_behaviour(behaviour);
     world
 }
 

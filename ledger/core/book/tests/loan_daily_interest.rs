@@ -21,7 +21,7 @@ fn bullet(interest_on: InterestOn) -> Product {
 fn payoffs(product: &Product, operations: &[LoanAction], through: &str) -> [i128; 2] {
     [Behaviour::FIFTH, Behaviour::FOURTH].map(|behaviour| {
         let mut world = World::new(product);
-        world.book.behave(behaviour);
+        world.book.set_behaviour(behaviour);
         assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
         world.day_end("2026-01-10");
         for operation in operations {

@@ -12,8 +12,8 @@ use fen_book::{
 use world::{ANNA, CASH, CNY, World, microloan};
 
 fn apply(world: &mut World, command: &Command<'_>) {
-    world.clock += u64::try_from(command.stamp_count()).unwrap();
-    world.book.apply(command, Timestamp::new(world.clock), &Prefetch::nothing());
+    world.clock += u64::try_from(command.timestamp_count()).unwrap();
+    world.book.apply(command, Timestamp::new(world.clock), &Prefetch::empty());
 }
 
 fn spend(world: &mut World, amount: u128, flags: TransferFlags) -> TransferId {

@@ -13,7 +13,7 @@ use fen_book::loan::status::LoanStatus;
 /// 155 + 112 + 93 + 60 + 31 = 451.00, and its penalties are 1.50 x (155 + 127 + 96 + 66 + 35) = 718.50.
 fn non_accrual() -> World {
     let mut world = World::new(&microloan());
-    world.book.behave(Behaviour::FIFTH);
+    world.book.set_behaviour(Behaviour::FIFTH);
     assert_eq!(world.lend("2026-01-15", 1_000_000), LoanStatus::Created);
     world.day_end("2026-07-19");
     assert_eq!(world.control_balance(Role::Suspense), -116_950);
@@ -30,7 +30,7 @@ fn earlier_write_off_keeps_its_result_and_is_reported_until_it_is_redone() {
     assert_eq!(findings(&world), []);
     assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);
     let event_id = world.next_id;
-    world.book.behave(Behaviour::SIXTH);
+    world.book.set_behaviour(Behaviour::SIXTH);
     world.day_end("2026-07-21");
     assert_eq!(world.control_balance(Role::WrittenOff), 1_116_950);
     let found = findings(&world);
@@ -58,9 +58,9 @@ fn each_event_of_a_loan_follows_its_own_version() {
         LoanAction::Reschedule(Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() });
     for (behaviour, suspense) in [(Behaviour::FIFTH, 0), (Behaviour::SIXTH, -116_950)] {
         let mut world = non_accrual();
-        world.book.behave(behaviour);
+        world.book.set_behaviour(behaviour);
         assert_eq!(world.apply_action("2026-07-20", restructure.clone()), LoanStatus::Created);
-        world.book.behave(Behaviour::SIXTH);
+        world.book.set_behaviour(Behaviour::SIXTH);
         // This event recalculates the loan, including the restructuring.
         assert_eq!(world.repay("2026-07-20", 100), LoanStatus::Created);
         world.day_end("2026-07-21");

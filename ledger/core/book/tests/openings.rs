@@ -30,8 +30,8 @@ fn transfer(id: u128, amount: u128, flags: TransferFlags) -> Transfer {
 }
 
 fn apply(book: &mut Book, command: &Command<'_>) -> Reply {
-    let timestamp = Timestamp::new(book.clock().get() + command.stamp_count() as u64);
-    book.apply(command, timestamp, &Prefetch::nothing())
+    let timestamp = Timestamp::new(book.clock().get() + command.timestamp_count() as u64);
+    book.apply(command, timestamp, &Prefetch::empty())
 }
 
 fn open(book: &mut Book, openings: &[AccountOpening]) -> Vec<OpeningStatus> {
@@ -58,7 +58,7 @@ fn book_with_anna() -> Book {
 
 fn book_with_anna_at_version(version: Behaviour) -> Book {
     let mut book = Book::new();
-    book.behave(version);
+    book.set_behaviour(version);
     apply(&mut book, &Command::CreateAccounts(&[account(1, AccountFlags::NONE)]));
     let opening = anna_opening();
     let created = OpeningStatus { account: CreateAccountStatus::Created, transfer: None };

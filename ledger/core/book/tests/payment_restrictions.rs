@@ -43,7 +43,7 @@ struct TestBank {
 impl TestBank {
     fn new() -> Self {
         let mut book = Book::new();
-        book.behave(Behaviour::NEWEST);
+        book.set_behaviour(Behaviour::NEWEST);
         let mut bank = Self { book, last_id: 1_000 };
         let account =
             |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
@@ -70,8 +70,8 @@ impl TestBank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.timestamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
     }
 
     fn close_through(&mut self, last: &str) {

@@ -38,7 +38,7 @@ impl Bank {
 
     fn of(version: Behaviour) -> Self {
         let mut book = Book::new();
-        book.behave(version);
+        book.set_behaviour(version);
         let mut bank = Self { book, transfers: 0 };
         let account =
             |id, code, flags| Account { id, ledger: LedgerCode::new(156), code, flags, ..Account::default() };
@@ -57,8 +57,8 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.timestamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
     }
 
     fn close_through(&mut self, last: Day) {

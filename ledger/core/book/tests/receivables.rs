@@ -39,7 +39,7 @@ impl Bank {
     /// Creates a bank on 1 April 2026 in which each firm has 1,000.00.
     fn new() -> Self {
         let mut book = Book::new();
-        book.behave(Behaviour::NEWEST);
+        book.set_behaviour(Behaviour::NEWEST);
         let mut bank = Self { book, last_id: 0, late: LateTerms::default(), pages: BTreeMap::new() };
         let account =
             |id, flags| Account { id, ledger: LEDGER, code: Code::new(1), flags, ..Account::default() };
@@ -58,8 +58,8 @@ impl Bank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + 1;
-        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(command.timestamp_count()).unwrap() + 1;
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
     }
 
     fn close_through(&mut self, last: Day) {
@@ -234,7 +234,7 @@ proptest! {
                 bank = bank.restored();
             }
             prop_assert_eq!(bank.holdings(claim), model.holdings(claim));
-            prop_assert_eq!(bank.book.receivables().faults(), Vec::<String>::new());
+            prop_assert_eq!(bank.book.receivables().violated_invariants(), Vec::<String>::new());
         }
         for firm in FIRMS {
             prop_assert_eq!(bank.balance(firm), model.money[&firm]);
@@ -247,7 +247,7 @@ proptest! {
         prop_assert_eq!(after - before, funded.min(owed), "the buyer pays as much as it has, and no other account loses money");
         let outstanding: u128 = (1..=count).map(|claim| bank.book.receivable(claim).unwrap().outstanding.get()).sum();
         prop_assert_eq!(outstanding, owed - funded.min(owed));
-        prop_assert_eq!(bank.book.receivables().faults(), Vec::<String>::new());
+        prop_assert_eq!(bank.book.receivables().violated_invariants(), Vec::<String>::new());
         bank = bank.restored();
         bank.pay_in(BUYER, outstanding);
         bank.close_through(day("2026-05-02"));

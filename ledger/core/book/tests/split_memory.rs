@@ -21,8 +21,8 @@ fn customer(number: u128) -> AccountId {
 }
 
 fn apply(book: &mut Book, command: &Command<'_>) {
-    let timestamp = book.clock().get() + u64::try_from(command.stamp_count()).unwrap();
-    book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing());
+    let timestamp = book.clock().get() + u64::try_from(command.timestamp_count()).unwrap();
+    book.apply(command, Timestamp::new(timestamp), &Prefetch::empty());
 }
 
 /// Builds a book of customers with random balances. The first `borrowers` of them have a loan.

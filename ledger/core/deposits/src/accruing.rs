@@ -43,7 +43,7 @@ impl Shares {
     }
 
     /// Returns whether all balances are zero.
-    pub fn is_nothing(&self) -> bool {
+    pub fn is_zero(&self) -> bool {
         self.overdrawn == 0 && self.tiers.iter().all(|sum| *sum == 0)
     }
 }
@@ -116,7 +116,7 @@ impl Accruing<'_> {
     /// range.
     pub fn earned(&self, shares: &Shares, from: Day, to: Day) -> Accrued {
         let mut accrued = Accrued::default();
-        if from >= to || shares.is_nothing() {
+        if from >= to || shares.is_zero() {
             return accrued;
         }
         let changes = self.terms.changes.iter().map(|change| change.on).filter(|on| *on > from && *on < to);
@@ -177,7 +177,7 @@ impl Accruing<'_> {
 
     /// Returns whether newer terms leave all interest before `today` unchanged, because they differ only in
     /// rates from that day on.
-    pub fn goes_on_as(&self, later: &DepositTerms, today: Day) -> bool {
+    pub fn is_unaffected_by(&self, later: &DepositTerms, today: Day) -> bool {
         let existing_count = self.terms.changes.len();
         let Some(new) = later.changes.get(existing_count..) else { return false };
         let is_the_same =
@@ -198,7 +198,7 @@ impl Accruing<'_> {
     }
 
     /// Returns the first day with unposted interest after a posting on `posted_on`.
-    pub fn goes_on_from(&self, posted_on: Day) -> Day {
+    pub fn first_unposted_day(&self, posted_on: Day) -> Day {
         let default_booking = self.terms.posting.last_day.map_or(Booked::NextDay, |_| Booked::LastDay);
         match self.terms.posting.booked.unwrap_or(default_booking) {
             Booked::NextDay => posted_on,
@@ -248,7 +248,7 @@ mod tests {
         // twenty days.
         assert_eq!(calculator.in_minor_units(&one_by_one), (123 + 3_000, -200));
         sum.add(&sum.clone(), false);
-        assert!(sum.is_nothing());
+        assert!(sum.is_zero());
     }
 
     #[test]
@@ -257,9 +257,9 @@ mod tests {
         let change = |on: &str, above| RateChange { on: day(on), tiers: vec![tier(above, "2")] };
         let later = DepositTerms { changes: vec![change("2026-02-01", 0)], ..terms.clone() };
         let calculator = Accruing { terms: &terms };
-        assert!(calculator.goes_on_as(&later, day("2026-02-01")));
-        assert!(!calculator.goes_on_as(&later, day("2026-02-02")), "the change affects a past day");
-        assert!(!calculator.goes_on_as(&DepositTerms::simple(AnnualRate::ZERO), day("2026-02-01")));
+        assert!(calculator.is_unaffected_by(&later, day("2026-02-01")));
+        assert!(!calculator.is_unaffected_by(&later, day("2026-02-02")), "the change affects a past day");
+        assert!(!calculator.is_unaffected_by(&DepositTerms::simple(AnnualRate::ZERO), day("2026-02-01")));
         let moved = DepositTerms { changes: vec![change("2026-02-01", 5)], ..terms };
         let calculator = Accruing { terms: &moved };
         assert!(!calculator.has_same_tiers(day("2026-01-31"), day("2026-02-01")));

@@ -42,7 +42,7 @@ pub fn breakdown(deposit: &Deposit, each_day: bool) -> Result<Option<Vec<Interes
 }
 
 /// Returns the breakdown for a deposit whose movements include reversed payments, as in
-/// [`interest_with_taken_back()`](crate::interest_with_taken_back()).
+/// [`interest_with_reversals()`](crate::interest_with_reversals()).
 ///
 /// # Errors
 /// Same as [`interest()`](crate::interest()).

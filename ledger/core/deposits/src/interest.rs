@@ -28,7 +28,7 @@ pub struct Interest {
 /// # Errors
 /// Returns the first status that explains why the interest cannot be calculated.
 pub fn interest(deposit: &Deposit) -> Result<Interest, DepositStatus> {
-    interest_with_taken_back(deposit, &[])
+    interest_with_reversals(deposit, &[])
 }
 
 /// Calculates the interest of a savings deposit whose movements include reversed payments and their
@@ -36,14 +36,14 @@ pub fn interest(deposit: &Deposit) -> Result<Interest, DepositStatus> {
 ///
 /// # Errors
 /// Same as [`interest()`].
-pub fn interest_with_taken_back(
+pub fn interest_with_reversals(
     deposit: &Deposit,
     reversals: &[TakenBack],
 ) -> Result<Interest, DepositStatus> {
     deposit.check()?;
     let terms = deposit.terms.since_opening(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
-        return interest_with_taken_back(&Deposit { terms, ..deposit.clone() }, reversals);
+        return interest_with_reversals(&Deposit { terms, ..deposit.clone() }, reversals);
     }
     let withdrawals = Withdrawals::InterestFirst(reversals);
     let DepositPostings { lines, withdrawn_interest: drawn, on_overdraft } = match deposit.terms.backdated {

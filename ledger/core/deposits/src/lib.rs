@@ -38,6 +38,7 @@ mod interest;
 mod interval;
 mod posting;
 mod rate;
+mod released;
 mod running;
 mod settle;
 mod status;
@@ -50,7 +51,7 @@ pub use breakdown_line::{BreakdownLine, MILLION};
 pub use count::Counting;
 pub use interest::{
     Interest, interest, interest_on_balance, interest_on_principal, interest_on_principal_before_fifth,
-    interest_with_taken_back,
+    interest_with_reversals,
 };
 pub use posting::{Posting as InterestPosting, PostingKind};
 pub use rate::{AnnualRate, RoundingUnit};
@@ -68,4 +69,5 @@ pub use terms::{
 pub use self::{
     BreakdownLine as ReckonedLine, InterestBreakdown as Reckoning, PostingKind as What,
     breakdown as reckoning, breakdown_with_reversals as reckoning_with_taken_back,
+    interest_with_reversals as interest_with_taken_back,
 };

@@ -96,7 +96,7 @@ impl RunningDeposit<'_> {
             return Err(DepositStatus::AmountTooLarge);
         }
         let EarnedInPeriod { on_credit, on_overdraft, tax } =
-            self.earned_apart(from, to, is_full_period, balances)?;
+            self.earned_separately(from, to, is_full_period, balances)?;
         Ok(PeriodInterest { interest: on_credit.saturating_add(on_overdraft), tax })
     }
 
@@ -104,7 +104,7 @@ impl RunningDeposit<'_> {
     ///
     /// # Errors
     /// Returns [`DepositStatus::AmountTooLarge`] if the interest itself exceeds 128 bits.
-    pub fn earned_apart(
+    pub fn earned_separately(
         &self,
         from: Day,
         to: Day,
@@ -118,7 +118,7 @@ impl RunningDeposit<'_> {
         if let Cow::Owned(terms) = &terms {
             let Self { opened_on, has_lowest_half_months, .. } = *self;
             let adjusted = RunningDeposit { terms, opened_on, has_lowest_half_months };
-            return adjusted.earned_apart(from, to, is_full_period, balances);
+            return adjusted.earned_separately(from, to, is_full_period, balances);
         }
         if let Some(on_credit) = fast_path::earned(self.terms, (from, to), balances) {
             return Ok(EarnedInPeriod { on_credit, ..EarnedInPeriod::default() });

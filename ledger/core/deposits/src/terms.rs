@@ -362,7 +362,7 @@ impl DepositTerms {
 
     /// Returns whether the terms use fields that the first products lacked. The ledger accepts those from
     /// behaviour version 5.
-    pub fn has_later_fields(&self) -> bool {
+    pub fn has_extended_fields(&self) -> bool {
         !self.further_taxes.is_empty()
             || self.charged_overdraft != ChargedOverdraft::BeyondFree
             || self.year_ends_in.is_some()
@@ -373,7 +373,7 @@ impl DepositTerms {
     }
 
     /// Returns whether introductory rates apply on `today` to a deposit opened on `opened_on`.
-    pub fn has_first_rates(&self, opened_on: Day, today: Day) -> bool {
+    pub fn has_introductory_rates(&self, opened_on: Day, today: Day) -> bool {
         let ends_on = self
             .introductory
             .as_ref()

@@ -109,7 +109,7 @@ fn reversal_restores_withdrawn_interest() {
     let mut deposit = deposit(&movements, "2026-01-01", "2026-05-01", &terms);
     let mut reversal = TakenBack { paid_on: day("2026-02-10"), back_on: day("2026-02-20"), amount: -30_000 };
     let earned = |deposit: &Deposit, reversal| {
-        let earned = interest_with_taken_back(deposit, &[reversal]).unwrap();
+        let earned = interest_with_reversals(deposit, &[reversal]).unwrap();
         let breakdown = breakdown_with_reversals(deposit, &[reversal], false).unwrap();
         assert_eq!(breakdown.iter().map(|breakdown| breakdown.interest).sum::<i128>(), earned.total_interest);
         lines(&earned)

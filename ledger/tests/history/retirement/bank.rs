@@ -53,7 +53,7 @@ impl Replica {
 
     pub(super) fn apply(&mut self, command: &Command<'_>) -> Fallible<Reply> {
         let index = LogIndex::new(self.shard.applied().get() + 1);
-        let timestamp = self.shard.book().clock().get() + u64::try_from(command.stamp_count())?.max(1);
+        let timestamp = self.shard.book().clock().get() + u64::try_from(command.timestamp_count())?.max(1);
         Ok(self.shard.apply(index, command, Timestamp::new(timestamp))?)
     }
 

@@ -127,7 +127,7 @@ async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failu
     let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
     let nodes = reach.client()?.status().await.map_err(failure)?.nodes;
     let notifications = nodes.iter().map(|node| async move {
-        reach.probe_client(&node.client_address)?.note_backup(at_ms, is_checked).await
+        reach.probe_client(&node.client_address)?.report_backup(at_ms, is_checked).await
     });
     let _results = join_all(notifications).await;
     Ok(())

@@ -27,7 +27,7 @@ pub(super) type NodeFindings = BTreeMap<u64, Vec<Finding>>;
 pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
     let (overview, findings) = block_on(fetch_with_findings(connection))?;
     print_stdout(&if json { format!("{}\n", to_json(&overview, &findings)) } else { text(&overview) })?;
-    Ok(if overview.is_well() { Exit::Done } else { Exit::Rejected })
+    Ok(if overview.is_healthy() { Exit::Done } else { Exit::Rejected })
 }
 
 /// Rechecks, after a short delay, the nodes that reported a group that cannot commit, because the group may
@@ -143,7 +143,7 @@ fn payment_summary(overview: &ClusterStatus) -> String {
 /// Formats the status as human-readable text.
 pub(super) fn text(overview: &ClusterStatus) -> String {
     let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
-    let problems = overview.troubles();
+    let problems = overview.problems();
     if overview.reply.nodes.is_empty() && problems.is_empty() {
         text.push_str(
             ": this node knows of no cluster\n  if it was a member, its data directory is lost or \
@@ -237,9 +237,9 @@ pub(super) fn to_json(overview: &ClusterStatus, findings: &NodeFindings) -> Valu
     let mut status = json!({
         "cluster": overview.reply.cluster_id, "node": overview.reply.node, "behaviour": overview.reply.behaviour,
         "access": overview.reply.access,
-        "troubles": overview.troubles().iter().map(|problem| &problem.what).collect::<Vec<_>>(),
+        "troubles": overview.problems().iter().map(|problem| &problem.what).collect::<Vec<_>>(),
         "problem_codes": overview.diagnoses().iter().map(|diagnosis| diagnosis.code).collect::<Vec<_>>(),
-        "help": overview.troubles().iter().map(|problem| problem.help).collect::<Vec<_>>(),
+        "help": overview.problems().iter().map(|problem| problem.help).collect::<Vec<_>>(),
         "nodes": nodes.collect::<Vec<_>>(), "groups": groups.collect::<Vec<_>>(),
         "under_way": overview.plan,
     });

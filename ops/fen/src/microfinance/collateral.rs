@@ -1,8 +1,8 @@
 //! `fen collateral`: the register of collateral, its pledges, and how cover lowers provisions.
 
 use super::common::{
-    AccountArguments, LoanArguments, account_security, change_security, percent, pledge_table, send,
-    show_security, shown,
+    AccountArguments, LoanArguments, account_security, change_security, format_amount, percent, pledge_table,
+    send, show_security,
 };
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -174,12 +174,12 @@ fn describe(ledger: u32, item: &CollateralResponse) -> String {
         "cli-microfinance-collateral",
         item = print::id(item.collateral_id.0),
         kind = i18n::display_name(&item.kind),
-        value = shown(ledger, item.value),
+        value = format_amount(ledger, item.value),
         currency = print::currency(ledger),
-        pledged = shown(ledger, item.pledged)
+        pledged = format_amount(ledger, item.pledged)
     );
     for valuation in &item.valuations {
-        let (on, value) = (valuation.on.0, shown(ledger, valuation.value));
+        let (on, value) = (valuation.on.0, format_amount(ledger, valuation.value));
         text += &translate_line!("cli-microfinance-valuation", on, value);
     }
     text + &pledge_table(ledger, &item.pledges)

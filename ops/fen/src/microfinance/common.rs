@@ -42,7 +42,7 @@ pub(super) fn percent(text: &str) -> Result<Percent, String> {
 }
 
 /// Formats an amount without its currency.
-pub(super) fn shown(ledger: u32, amount: Minor) -> String {
+pub(super) fn format_amount(ledger: u32, amount: Minor) -> String {
     print::unsigned_money(ledger, amount.0.unsigned_abs())
 }
 
@@ -111,15 +111,15 @@ fn describe_security(security: &LoanSecurityResponse) -> String {
     let mut text = translate_line!(
         "cli-microfinance-security",
         loan = print::id(security.loan_id.0),
-        principal = shown(ledger, security.principal),
+        principal = format_amount(ledger, security.principal),
         currency = print::currency(ledger),
-        overdue = shown(ledger, security.overdue),
-        secured = shown(ledger, security.secured),
+        overdue = format_amount(ledger, security.overdue),
+        secured = format_amount(ledger, security.secured),
         coverage = security.coverage.as_deref().unwrap_or("-"),
-        relief = shown(ledger, security.provision_relief)
+        relief = format_amount(ledger, security.provision_relief)
     );
     if let Some(leader) = security.group_leader_account_id {
-        let (leader, called) = (print::id(leader.0), shown(ledger, security.group_called));
+        let (leader, called) = (print::id(leader.0), format_amount(ledger, security.group_called));
         text += &translate_line!("cli-microfinance-group-is-liable", leader, called);
     }
     text + &guarantee_table(ledger, &security.guarantees) + &pledge_table(ledger, &security.pledges)
@@ -137,7 +137,7 @@ pub(super) fn guarantee_table(ledger: u32, guarantees: &[GuaranteeResponse]) -> 
     let rows = guarantees.iter().map(|guarantee| {
         let ids = [guarantee.loan_id, guarantee.guarantor_account_id].map(|id| print::id(id.0));
         let amounts =
-            [guarantee.amount, guarantee.held, guarantee.called].map(|amount| shown(ledger, amount));
+            [guarantee.amount, guarantee.held, guarantee.called].map(|amount| format_amount(ledger, amount));
         ids.into_iter().chain(amounts).collect::<Vec<String>>()
     });
     if guarantees.is_empty() { String::new() } else { print::table(&columns, rows) }
@@ -154,7 +154,7 @@ pub(super) fn pledge_table(ledger: u32, pledges: &[PledgeResponse]) -> String {
     ];
     let rows = pledges.iter().map(|pledge| {
         let ids = [pledge.loan_id, pledge.owner_account_id, pledge.collateral_id].map(|id| print::id(id.0));
-        let amounts = [pledge.amount, pledge.cover].map(|amount| shown(ledger, amount));
+        let amounts = [pledge.amount, pledge.cover].map(|amount| format_amount(ledger, amount));
         ids.into_iter().chain(amounts).collect::<Vec<String>>()
     });
     if pledges.is_empty() { String::new() } else { print::table(&columns, rows) }

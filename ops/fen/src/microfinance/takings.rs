@@ -1,6 +1,6 @@
 //! `fen takings`: loans that are repaid by a share of each sale.
 
-use super::common::{AccountArguments, LoanArguments, percent, send, shown, unknown_loan};
+use super::common::{AccountArguments, LoanArguments, format_amount, percent, send, unknown_loan};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -192,18 +192,18 @@ pub(crate) fn describe(loan: &TakingsLoanResponse) -> String {
         loan = print::id(loan.id.0),
         account = print::id(loan.account_id.0),
         state = i18n::display_name(&loan.state),
-        amount = shown(ledger, loan.amount),
+        amount = format_amount(ledger, loan.amount),
         currency = print::currency(ledger),
-        fee = shown(ledger, loan.fee),
+        fee = format_amount(ledger, loan.fee),
         share = loan.share,
         final_on = loan.final_on.0,
-        repaid = shown(ledger, loan.repaid),
-        owed = shown(ledger, loan.owed),
-        principal = shown(ledger, loan.principal),
-        earned = shown(ledger, loan.fee_earned)
+        repaid = format_amount(ledger, loan.repaid),
+        owed = format_amount(ledger, loan.owed),
+        principal = format_amount(ledger, loan.principal),
+        earned = format_amount(ledger, loan.fee_earned)
     );
     if loan.overdue.0 > 0 {
-        let (overdue, days) = (shown(ledger, loan.overdue), loan.days_past_due);
+        let (overdue, days) = (format_amount(ledger, loan.overdue), loan.days_past_due);
         text += &translate_line!(
             "cli-microfinance-overdue",
             overdue,
@@ -212,8 +212,11 @@ pub(crate) fn describe(loan: &TakingsLoanResponse) -> String {
         );
     }
     if let Some(on) = loan.next_due_on {
-        text +=
-            &translate_line!("cli-microfinance-next-due", amount = shown(ledger, loan.next_due), on = on.0);
+        text += &translate_line!(
+            "cli-microfinance-next-due",
+            amount = format_amount(ledger, loan.next_due),
+            on = on.0
+        );
     }
     if let Some(cost) = &loan.expected_annual_cost {
         text += &translate_line!("cli-microfinance-expected-cost", cost);

@@ -60,7 +60,7 @@ async fn file_call(client: &Client, operation: Operation, subject: Subject) -> O
     formatted(match operation {
         Op::ReadTexts => return formatted(client.list_texts(false).await),
         Op::ReadFiles => return formatted(client.batches(0, "").await),
-        Op::KeepTexts => return formatted(client.keep_texts(&empty_texts(subject)).await),
+        Op::KeepTexts => return formatted(client.store_texts(&empty_texts(subject)).await),
         Op::EraseTexts => return formatted(client.erase_texts(subject.file(), (0, 0)).await),
         Op::SubmitFile => client.batch(&pending_file(subject)).await,
         Op::ReleaseFile => {

@@ -151,7 +151,7 @@ fn with_amount(transfer: &Transfer, amount: Amount) -> Transfer {
 
 fn as_requested(transfer: &Transfer) -> Transfer {
     Transfer {
-        flags: transfer.flags.without(TransferFlags::TO_ELSEWHERE),
+        flags: transfer.flags.without(TransferFlags::TO_OTHER_SHARD),
         timestamp: Timestamp::ZERO,
         ..*transfer
     }
@@ -192,7 +192,7 @@ impl ReconciliationAttempt<'_> {
     }
 
     fn receive(&mut self, pair: (u32, u32), transfer: &Transfer, amount: Option<Amount>) -> io::Result<()> {
-        let has_one_record = transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
+        let has_one_record = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
         if self.has_record(if has_one_record { transfer.id } else { step_id(transfer.id, Step::Leg) })? {
             return Ok(());
         }

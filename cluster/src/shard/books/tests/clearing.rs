@@ -20,7 +20,7 @@ fn rejection_for_a_held_id_stays_final_after_a_split() {
     for (holder, payee) in [(moves, stays), (stays, moves)] {
         let mut bank = newest_bank();
         bank.apply(0, kind::OUT, steps::mark_cross_shard(&pay(500, holder, remote, 1), 7).as_bytes());
-        let incoming = Transfer { flags: TransferFlags::TO_ELSEWHERE, ..pay(500, remote, payee, 40) };
+        let incoming = Transfer { flags: TransferFlags::TO_OTHER_SHARD, ..pay(500, remote, payee, 40) };
         let deliver = |bank: &mut Bank| {
             let response = bank.apply(bank.home(payee), kind::IN, &steps::encode_step((7, 1), &[incoming]));
             steps::copy::<LegDecision>(&response).unwrap()[0].status()

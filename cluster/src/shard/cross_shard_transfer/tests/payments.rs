@@ -97,7 +97,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE, &decisions);
         assert_eq!(steps::results(&late).unwrap()[0].1, Disposition::Known);
-        let sent = flagged(TransferFlags::TO_ELSEWHERE, transfer);
+        let sent = flagged(TransferFlags::TO_OTHER_SHARD, transfer);
         let response = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[sent]));
         assert_eq!(response, decisions);
     }
@@ -141,7 +141,7 @@ fn payment_is_aborted_unless_already_credited() {
 fn clients_cannot_set_cross_shard_flags() {
     let mut environment = Environment::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    for flag in [TransferFlags::TO_ELSEWHERE, TransferFlags::FROM_ELSEWHERE] {
+    for flag in [TransferFlags::TO_OTHER_SHARD, TransferFlags::FROM_OTHER_SHARD] {
         let local = flagged(flag, plain(70, anna, customer(1, 1), 1));
         let across = steps::mark_cross_shard(&flagged(flag, plain(71, anna, bea, 1)), 2);
         let valid = steps::mark_cross_shard(&plain(72 + u128::from(flag.bits()), anna, bea, 1), 2);
@@ -189,7 +189,7 @@ fn history_records_payment_initiator() {
     let book = environment.shard_books(1).shard().book();
     for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
         let record = book.tail().find(TransferId::new(id)).unwrap();
-        let number = book.tail_number_at_stamp(record.timestamp).unwrap();
+        let number = book.tail_number_at_timestamp(record.timestamp).unwrap();
         assert_eq!(book.tail_caller_before(number).as_deref(), Some(name));
     }
 }

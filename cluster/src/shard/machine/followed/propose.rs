@@ -87,7 +87,7 @@ impl Proposer {
         let position = group.read(|machine| {
             let book = machine.shard().book();
             let (records, accounts) = (book.tail().next_number().get(), book.accounts().len() as u64);
-            (machine.followed.unwrap_or(0), FeedPosition::behind(records, accounts, Timestamp::ZERO))
+            (machine.followed.unwrap_or(0), FeedPosition::after(records, accounts, Timestamp::ZERO))
         });
         let (position, feed) = position.await?;
         Ok(Bytes::from([&position.to_le_bytes()[..], feed.to_string().as_bytes()].concat()))

@@ -7,7 +7,7 @@
 use super::membership::OperatorRequest;
 use super::{FaultEnd, SimRun};
 use fen_api::wire;
-use fen_net::NodeId;
+use fen_net::{NodeId, PeerRejection};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -22,7 +22,7 @@ impl SimRun {
         let others = self.sim_cluster.hosts.iter().filter(|host| host.id != id);
         let others = others.filter_map(|host| host.running.as_ref());
         let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
-        rejected.any(|(rejected, reason)| rejected == id && reason.contains("older copy of its disk"))
+        rejected.any(|(rejected, cause, _)| rejected == id && cause == PeerRejection::StaleDisk)
     }
 
     pub(super) fn make_disk_image(&mut self, node: usize) {

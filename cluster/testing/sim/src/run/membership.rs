@@ -9,11 +9,12 @@ use crate::clients::SimClient;
 use crate::oracle::backups;
 use crate::plan::MembershipChange;
 use crate::sim_cluster::{SimHost, address};
+use fen_api::findings::{self, FindingCode};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::directory::{Directory, ShardEntry};
 use fen_cluster::gateway::Gateway;
-use fen_net::{NodeId, Release};
+use fen_net::{NodeId, PeerRejection, Release};
 use fen_store::disk::MemoryDisk;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,16 +38,27 @@ pub(super) enum OperatorRequest {
     CancelSplit(wire::CancelSplitRequest),
 }
 
-async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Result<(), Status> {
-    match operator_request {
+/// The responses to a request that the operator distinguishes from errors.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ChangeOutcome {
+    Accepted,
+    NodeUnresponsive,
+}
+
+async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Result<ChangeOutcome, Status> {
+    let response = match operator_request {
         OperatorRequest::Join(node) => gateway.add_node(Request::new(node)).await,
         OperatorRequest::Replace(request) => gateway.replace_node(Request::new(request)).await,
         OperatorRequest::Move(request) => gateway.move_replica(Request::new(request)).await,
         OperatorRequest::Upgrade(request) => gateway.upgrade(Request::new(request)).await,
         OperatorRequest::AddShard(request) => gateway.add_shard(Request::new(request)).await,
         OperatorRequest::CancelSplit(request) => gateway.cancel_split(Request::new(request)).await,
+    };
+    let Err(status) = response else { return Ok(ChangeOutcome::Accepted) };
+    if findings::cause_of(&status).is_some_and(|cause| cause.code == FindingCode::NodeUnresponsive) {
+        return Ok(ChangeOutcome::NodeUnresponsive);
     }
-    .map(|_response| ())
+    Err(status)
 }
 
 impl SimRun {
@@ -115,7 +127,7 @@ impl SimRun {
             // A node involved in the change may currently be down or partitioned. The operator waits for that
             // to be fixed and retries.
             for _retry in 0..RETRIES_MAX {
-                if !result.as_ref().is_err_and(|reason| reason.contains("does not respond")) {
+                if result != Ok(ChangeOutcome::NodeUnresponsive) {
                     break;
                 }
                 operator.context.trace.cover("membership change rejected because of an unresponsive node");
@@ -124,11 +136,10 @@ impl SimRun {
                     .try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone()))
                     .await;
             }
-            operator.context.trace.cover(match (&operator_request, result) {
-                (OperatorRequest::Upgrade(_), Err(_rejected)) => {
-                    "upgrade rejected because a node does not support it"
-                }
-                (_, Err(_rejected)) => "membership change rejected",
+            let is_rejected = result != Ok(ChangeOutcome::Accepted);
+            operator.context.trace.cover(match (&operator_request, is_rejected) {
+                (OperatorRequest::Upgrade(_), true) => "upgrade rejected because a node does not support it",
+                (_, true) => "membership change rejected",
                 (OperatorRequest::Join(_), _) => "node joined",
                 (OperatorRequest::Replace(_), _) => "lost node replaced",
                 (OperatorRequest::Move(_), _) => "replica moved",
@@ -175,7 +186,7 @@ impl SimRun {
         let Some((node, _)) = running else { return false };
         send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default()))
             .await
-            .is_ok()
+            .is_ok_and(|outcome| outcome == ChangeOutcome::Accepted)
     }
 
     /// Returns whether a cluster member is permanently lost and not yet replaced.
@@ -228,7 +239,7 @@ impl SimRun {
         tokio::time::sleep(self.rng.delay(500, 3_000)).await;
         let others = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
         let mut rejected = others.flat_map(|(node, _)| node.context().router.rejected_peers());
-        if rejected.any(|(_, reason)| reason.contains("a different data directory")) {
+        if rejected.any(|(_, cause, _)| cause == PeerRejection::DifferentDataDirectory) {
             self.trace.cover("node with a lost disk rejected");
         }
         self.sim_cluster.stop(node, true).await;

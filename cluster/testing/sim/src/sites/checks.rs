@@ -3,6 +3,7 @@
 use super::{FAILOVER_TIMEOUT, NODES, TwoSiteRun, collect_files, copy_file};
 use crate::clients::{History, POST_OR_VOID, status_of};
 use crate::oracle;
+use fen_api::findings::{Finding, FindingCode, of_verify_response};
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, wire};
@@ -157,18 +158,19 @@ impl TwoSiteRun {
             if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng)
                 && let Ok(verified) = endpoint.gateway.verify(Request::new(wire::VerifyRequest {})).await
             {
-                break verified.into_inner();
+                break verified;
             }
             self.supervise().await;
         };
         let lost = self.sites[1].hosts.iter().filter(|host| host.lost.is_some());
-        let unresponsive_errors: Vec<String> =
-            lost.map(|host| format!("node {} is not responding", host.id)).collect();
-        let is_expected = |fault: &str| {
-            unresponsive_errors.iter().any(|unresponsive_errors| fault.contains(unresponsive_errors))
+        let lost: Vec<u64> = lost.map(|host| host.id).collect();
+        let is_expected = |finding: &Finding| {
+            finding.code == FindingCode::ReplicaUnresponsive
+                && finding.node.is_some_and(|node| lost.contains(&node))
         };
-        if let Some(fault) = oracle::verify_errors(&verified).into_iter().find(|fault| !is_expected(fault)) {
-            return Err(format!("verification of the second site's ledger failed: {fault}"));
+        if let Some(finding) = of_verify_response(&verified).into_iter().find(|finding| !is_expected(finding))
+        {
+            return Err(format!("verification of the second site's ledger failed: {}", finding.message));
         }
         self.missing_payments().await
     }

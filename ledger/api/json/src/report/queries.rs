@@ -2,7 +2,7 @@
 //! its op, its REST path, its subject (which determines who may request it), its parameters, its result type,
 //! how the results of several shards are merged, and the function that computes it from a book. The
 //! `fen exec` commands, the REST API and its description, forwarding between nodes, authorisation, the audit
-//! stream and `books.ask(...)` in every tool are derived from that entry.
+//! stream and `connection.run_report(...)` in every tool are derived from that entry.
 //!
 //! An in-process ledger and a cluster return the same results: a gateway forwards the request line to the
 //! shards and merges their results.

@@ -21,7 +21,7 @@ impl UnpairedLegs {
     /// Adds a posting, and returns the posting that is ready for the journal, if any.
     pub(super) fn pair(&mut self, record: Transfer) -> Option<Transfer> {
         let is_post = record.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
-            && !record.flags.intersects(TransferFlags::ELSEWHERE);
+            && !record.flags.intersects(TransferFlags::CROSS_SHARD);
         let key = if is_clearing(record.credit_account_id) {
             (
                 record.credit_account_id,

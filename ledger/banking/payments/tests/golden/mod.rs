@@ -43,7 +43,7 @@ impl InMemoryBooks {
     fn apply(&self, command: &Command<'_>) -> Reply {
         let mut book = self.0.borrow_mut();
         let timestamp = Timestamp::new(book.clock().get().max(OPENS_AT) + SECOND);
-        book.apply(command, timestamp, &Prefetch::nothing())
+        book.apply(command, timestamp, &Prefetch::empty())
     }
 }
 
@@ -70,7 +70,7 @@ impl PaymentLedger for InMemoryBooks {
     }
 
     fn standing_instructions(&self, which: Which) -> Result<Instructions, LedgerError> {
-        Ok(self.0.borrow().batches().standing().find(which))
+        Ok(self.0.borrow().batches().standing_instructions().find(which))
     }
 
     fn batch_limits(&self) -> BatchLimits {

@@ -229,7 +229,7 @@ impl AgreementCommand {
         let mut writer = Writer::default();
         match self {
             Self::PutProduct(product) => {
-                let has_extended_terms = product.terms.has_later_fields();
+                let has_extended_terms = product.terms.has_extended_fields();
                 let has_extended_fields = has_extended_terms || product.has_extended_fields();
                 writer.u8(match (has_extended_terms, has_extended_fields) {
                     (true, _) => KIND_PRODUCT_WITH_EXTENDED_TERMS,

@@ -20,7 +20,7 @@ impl Book {
         {
             return status;
         }
-        let since = self.tail.last_transfer_stamp();
+        let since = self.tail.last_transfer_timestamp();
         let customers = &mut self.purposes.customers.by_number;
         let entry = customers.entry(customer(account_id)).or_insert_with(|| Customer::new(record));
         let is_new = entry.accounts.insert(slot);
@@ -35,14 +35,14 @@ impl Book {
         }
         self.purposes.customers.update_restricted(account_id);
         let account = self.accounts.get_mut(slot);
-        account.flags = account.flags.with(AccountFlags::AGREED);
+        account.flags = account.flags.with(AccountFlags::RESTRICTED);
         if is_unchanged { Status::Exists } else { Status::Created }
     }
 
     /// Returns the status that prevents closing a customer, if anything is outstanding on this account or the
     /// others under the record. It could not be paid in or out after the closure.
     fn closure_blocker(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
-        let entry = self.purposes.customers.whose(account_id);
+        let entry = self.purposes.customers.owner_of(account_id);
         let is_under_record = entry.is_some_and(|entry| entry.accounts.contains(&slot));
         if is_under_record && entry.is_some_and(|entry| entry.record.state == CustomerState::Closed) {
             return None;

@@ -98,7 +98,7 @@ impl Book {
     /// Returns whether the customer record disallows data sharing. Without a record, only the consents in the
     /// signed records apply.
     fn disallows_data_sharing(&self, account: AccountId) -> bool {
-        let customer = self.purposes.customers.whose(account);
+        let customer = self.purposes.customers.owner_of(account);
         self.behaviour() >= Behaviour::FOURTH && customer.is_some_and(|entry| !entry.record.shares_facts)
     }
 

@@ -35,8 +35,8 @@ impl Book {
     /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
     /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
-        let timestamp_count =
-            u64::try_from(self.stamp_count(command)).expect("a command's timestamp count fits in 64 bits");
+        let timestamp_count = u64::try_from(self.timestamp_count(command))
+            .expect("a command's timestamp count fits in 64 bits");
         let now = Timestamp::new(
             timestamp
                 .get()
@@ -76,11 +76,11 @@ impl Book {
             Command::Agreements(body) => Reply::Agreements(self.apply_agreements(body, timestamp, prefetch)),
             Command::Batch(body) => Reply::Batch(self.apply_batch(body, timestamp)),
             Command::Behave(version) => {
-                self.behave(**version);
+                self.set_behaviour(**version);
                 Reply::Done
             }
             Command::Caller(name) => {
-                self.asked_by(name);
+                self.set_caller(name);
                 Reply::Done
             }
             Command::Pulse => {

@@ -10,7 +10,7 @@ use crate::command_batch::{PostingBatch, run};
 use crate::day_end_item::DayEndItem;
 use crate::loan::register::customer;
 use crate::prefetch::Prefetch;
-use crate::purpose::REST_CODE;
+use crate::purpose::REMAINDER_CODE;
 use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, RemainderPayment};
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
@@ -61,7 +61,7 @@ impl Book {
         if is_expired && self.behaviour() >= Behaviour::FOURTH {
             return Status::RuleContradictsItself;
         }
-        let since = if resets_spending { self.tail.last_transfer_stamp() } else { Timestamp::ZERO };
+        let since = if resets_spending { self.tail.last_transfer_timestamp() } else { Timestamp::ZERO };
         self.update_agreements(slot, |agreements| {
             let holds = core::mem::take(&mut agreements.holds);
             *agreements = AccountRestrictions {
@@ -180,11 +180,11 @@ impl Book {
     ) {
         let has_agreements = self.purposes.change(slot, change) || self.deposits.is_dormant(slot);
         let account = self.accounts.get_mut(slot);
-        let has_agreements = has_agreements || self.purposes.customers.whose(account.id).is_some();
+        let has_agreements = has_agreements || self.purposes.customers.owner_of(account.id).is_some();
         account.flags = if has_agreements {
-            account.flags.with(AccountFlags::AGREED)
+            account.flags.with(AccountFlags::RESTRICTED)
         } else {
-            account.flags.without(AccountFlags::AGREED)
+            account.flags.without(AccountFlags::RESTRICTED)
         };
     }
 
@@ -234,7 +234,7 @@ impl Book {
         let mut count = 0_usize;
         while count < budget {
             let Some(slot) = self.purposes.next_remainder_account(starting_day) else { break };
-            self.day_end_item = Some(DayEndItem::Rule(slot.get()));
+            self.day_end_item = Some(DayEndItem::Rule(slot.get()).into());
             count = count.saturating_add(1);
             let account = *self.accounts.get(slot);
             let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
@@ -271,7 +271,7 @@ impl Book {
                 credit_account_id: to,
                 amount: Amount::new(remainder),
                 ledger: account.ledger,
-                code: Code::new(REST_CODE),
+                code: Code::new(REMAINDER_CODE),
                 ..Transfer::default()
             };
             run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);

@@ -6,29 +6,36 @@
 //! interest is thus posted, and only one case is left for operators.
 
 use crate::book::Book;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_item::{DayEndItem, DayEndTask};
 use crate::quantity::AccountSlot;
 
 impl Book {
-    /// Returns the item that a day-end is processing, or `None` between commands. The log owner calls this
+    /// Returns the task that a day-end is processing, or `None` between commands. The log owner calls this
     /// after a command has failed an assertion.
-    pub fn day_end_item(&self) -> Option<DayEndItem> {
+    pub fn day_end_task(&self) -> Option<DayEndTask> {
         self.day_end_item
     }
 
-    /// Returns the client-visible id of an item: the id of the loan, claim or account.
-    pub fn id_of(&self, item: DayEndItem) -> u128 {
-        let slot = match item {
-            DayEndItem::Loan(slot) => return self.loans.register.record(slot).id,
-            DayEndItem::Receivable(index) => return self.receivables.claim(index).id,
-            DayEndItem::Deposit(index) => self.deposits.record(index).account,
-            DayEndItem::Rule(slot) | DayEndItem::Borrower(slot) => AccountSlot::new(slot),
+    /// Returns the client-visible id of a task's loan, claim or account.
+    pub fn day_end_task_id(&self, task: DayEndTask) -> u128 {
+        let slot = match task {
+            DayEndTask::Item(DayEndItem::Loan(slot)) => return self.loans.register.record(slot).id,
+            DayEndTask::Item(DayEndItem::Receivable(index)) => return self.receivables.claim(index).id,
+            DayEndTask::Item(DayEndItem::Deposit(index)) => self.deposits.record(index).account,
+            DayEndTask::Item(DayEndItem::Rule(slot)) | DayEndTask::Borrower(slot) => AccountSlot::new(slot),
         };
         self.accounts.get(slot).id.get()
     }
 
-    /// Unschedules an item until its next event.
-    pub fn set_aside_in_day_end(&mut self, item: DayEndItem) {
+    /// Removes a task from the day-end until the next event of its loan, claim or account.
+    pub fn quarantine_day_end_task(&mut self, task: DayEndTask) {
+        match task {
+            DayEndTask::Item(item) => self.quarantine_item(item),
+            DayEndTask::Borrower(slot) => self.quarantine_borrower(AccountSlot::new(slot)),
+        }
+    }
+
+    fn quarantine_item(&mut self, item: DayEndItem) {
         match item {
             DayEndItem::Loan(slot) => self.loans.unschedule(slot),
             DayEndItem::Deposit(index) => {
@@ -37,7 +44,6 @@ impl Book {
                 self.deposits.sweeps.remove(index);
             }
             DayEndItem::Receivable(index) => self.receivables.wake_on(index, None),
-            DayEndItem::Borrower(slot) => self.quarantine_borrower(AccountSlot::new(slot)),
             DayEndItem::Rule(slot) => {
                 self.purposes.change(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {

@@ -86,7 +86,7 @@ impl Batch for TransferBatch {
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
         // The request is consumed by its first attempt, whatever the outcome.
         book.purposes.remainders.remove(&event.id);
-        if is_leg(event) && status.comes_after_the_id() {
+        if is_leg(event) && status.is_checked_after_id() {
             book.burn_leg(event.id, status);
         } else if status.burns_id() {
             book.burn(event.id);

@@ -164,7 +164,7 @@ impl DepositDetails {
     }
 
     pub(crate) fn write(&self, writer: &mut Writer, versions: &[DepositProduct]) {
-        let extended = (0_u32..).zip(versions).filter(|(_, product)| product.terms.has_later_fields());
+        let extended = (0_u32..).zip(versions).filter(|(_, product)| product.terms.has_extended_fields());
         let extended: Vec<(u32, &DepositProduct)> = extended.collect();
         writer.list(&extended, |writer, (position, product)| {
             writer.u32(*position);

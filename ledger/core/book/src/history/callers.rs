@@ -13,7 +13,7 @@ const SINCE: Behaviour = Behaviour::SECOND;
 impl Book {
     /// Sets the caller of subsequent commands. Names longer than [`NAME_MAX`] bytes are truncated when they
     /// are appended to the log.
-    pub fn asked_by(&mut self, name: &str) {
+    pub fn set_caller(&mut self, name: &str) {
         assert!(name.len() <= NAME_MAX, "the log only accepts names within the length limit");
         if self.callers.current != name {
             name.clone_into(&mut self.callers.current);
@@ -21,12 +21,12 @@ impl Book {
     }
 
     /// Returns the caller of subsequent commands.
-    pub fn asks(&self) -> &str {
+    pub fn caller(&self) -> &str {
         &self.callers.current
     }
 
     /// Returns the state of caller records in the history.
-    pub fn callers_told(&self) -> &RecordedCallers {
+    pub fn recorded_callers(&self) -> &RecordedCallers {
         &self.callers.recorded
     }
 

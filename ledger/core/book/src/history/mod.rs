@@ -24,7 +24,7 @@ use zerocopy::IntoBytes;
 impl Book {
     fn write_non_money(&mut self, non_money: &NonMoneyRecord) {
         assert!(non_money.body.len() <= BODY_MAX, "a single-event command fits in a non-money record");
-        let timestamp = self.tail.last_transfer_stamp();
+        let timestamp = self.tail.last_transfer_timestamp();
         for record in non_money.records(timestamp) {
             self.tail.reserve_record();
             self.tail.push(&record, [NO_SLOT, NO_SLOT]);
@@ -129,7 +129,7 @@ impl Book {
 
     /// Records the permissions that apply from now on, for a log owner that uses them for authorisation. At
     /// most [`BODY_MAX`] bytes.
-    pub fn tell_grants(&mut self, grants: &str) {
+    pub fn record_grants(&mut self, grants: &str) {
         self.record_text(GRANTS_CODE, grants);
     }
 

@@ -72,7 +72,7 @@ pub struct Microfinance {
 
 impl Microfinance {
     /// Returns whether any account has or had a takings loan. Transfers then need more timestamps; see
-    /// [`Book::stamp_count`](crate::Book::stamp_count).
+    /// [`Book::timestamp_count`](crate::Book::timestamp_count).
     #[inline]
     pub fn has_takings(&self) -> bool {
         !self.flagged.is_empty()

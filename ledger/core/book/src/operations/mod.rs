@@ -235,7 +235,7 @@ impl WriteOperation {
 
 impl AgreementAction {
     /// Returns whether the action applies to the entire bank and must reach every shard.
-    pub const fn is_the_banks(&self) -> bool {
+    pub const fn is_bank_wide(&self) -> bool {
         matches!(self.operation().spec().routing, RoutingKey::AllShards)
     }
 }

@@ -603,7 +603,7 @@ AgreementAction {
     SellReceivable "sell_receivable" Lend AboveAmount {
         // `Settle` is the second step of a sale across shards. Only the cluster itself submits it.
         action: receivable!(step @ (ReceivableAction::Sell { .. } | ReceivableAction::Settle { .. }))
-            => step.passing().map_or(0, |assignment| assignment.amount.get()),
+            => step.assignment().map_or(0, |assignment| assignment.amount.get()),
         area: Receivables, routing: Receivable,
         fields: &[
             "receivable_id", "debtor_account_id", "from_account_id", "to_account_id", "amount", "price",

@@ -246,13 +246,13 @@ impl Batches {
     }
 
     /// Returns the standing instructions.
-    pub fn standing(&self) -> &StandingInstructions {
+    pub fn standing_instructions(&self) -> &StandingInstructions {
         &self.standing
     }
 
     /// Returns a message for each invariant violation. Empty if all entries are valid.
     pub fn audit(&self) -> Vec<String> {
-        let files = self.by_key.iter().filter_map(|(key, entry)| entry.fault(*key));
+        let files = self.by_key.iter().filter_map(|(key, entry)| entry.violated_invariant(*key));
         files.chain(self.standing.audit()).collect()
     }
 
@@ -442,7 +442,7 @@ impl Batches {
 
 impl BatchEntry {
     /// Returns the invariant that the entry under `key` violates, if any.
-    pub fn fault(&self, key: u128) -> Option<String> {
+    pub fn violated_invariant(&self, key: u128) -> Option<String> {
         let (file, BatchProgress { position, taken: executed, refused: rejected, .. }) =
             (&self.file, self.progress);
         let outcomes = executed.saturating_add(rejected);

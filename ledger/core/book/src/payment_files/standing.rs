@@ -85,7 +85,7 @@ impl Instruction {
     }
 
     /// Returns the invariant that the instruction under `name` violates, if any.
-    pub fn fault(&self, name: &str) -> Option<String> {
+    pub fn violated_invariant(&self, name: &str) -> Option<String> {
         let is_valid = self.name == name && !name.is_empty() && self.is_complete();
         (!is_valid)
             .then(|| format!("standing instruction '{name}': its name is inconsistent, or it is incomplete"))
@@ -121,7 +121,7 @@ pub struct StandingInstructions {
 
 impl StandingInstructions {
     /// Returns the most recently started day.
-    pub fn begun(&self) -> BusinessDate {
+    pub fn last_started_day(&self) -> BusinessDate {
         self.started_through
     }
 
@@ -146,7 +146,7 @@ impl StandingInstructions {
 
     /// Returns a message for each invariant violation.
     pub(super) fn audit(&self) -> impl Iterator<Item = String> {
-        self.by_name.iter().filter_map(|(name, instruction)| instruction.fault(name))
+        self.by_name.iter().filter_map(|(name, instruction)| instruction.violated_invariant(name))
     }
 
     /// Returns the first rule that an instruction command violates, in the order of [`BatchStatus`].
@@ -282,9 +282,9 @@ mod tests {
             [apply(withdraw("bo")), apply(withdraw("cy"))],
             [BatchStatus::Exists, BatchStatus::AlreadyEnded]
         );
-        let standing = batches.standing();
+        let standing = batches.standing_instructions();
         assert_eq!(standing.find(Which::OfDay).found.len(), 1, "that day's file is unchanged");
-        assert_eq!((standing.next_on(), standing.begun()), (None, day("2026-02-28")));
+        assert_eq!((standing.next_on(), standing.last_started_day()), (None, day("2026-02-28")));
         assert_eq!(batches.audit(), Vec::<String>::new());
         let decoded = Batches::from_bytes(&batches.to_bytes()).unwrap();
         assert_eq!(decoded, batches);

@@ -19,7 +19,7 @@ use crate::customer::CustomerState;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
 use crate::receivables::tables::Hand;
-use crate::reversal::takes_back;
+use crate::reversal::reversed_payment_id;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 
@@ -43,7 +43,7 @@ impl View<'_> {
         {
             return request.reject_with(status);
         }
-        let Some(payment) = takes_back(request.transfer) else { return Ok(plan) };
+        let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(plan) };
         // Transfers replayed from an export refer to the ids of another ledger.
         let is_known = || !request.has(TransferFlags::IMPORTED) || self.record(payment).is_some();
         if is_bank_id(payment.get()) && is_known() {
@@ -64,7 +64,7 @@ impl View<'_> {
     fn customer_state_rejection(&self, request: TransferRequest<'_>, plan: &TransferPlan) -> Option<Status> {
         let state = |slot: AccountSlot| {
             let account = self.account(slot);
-            let is_checked = account.flags.contains(AccountFlags::AGREED);
+            let is_checked = account.flags.contains(AccountFlags::RESTRICTED);
             if is_checked { None } else { self.book.purposes.customers.restriction(account.id) }
         };
         let (payer, payee) = (state(plan.debit), state(plan.credit));

@@ -11,7 +11,7 @@ impl View<'_> {
     /// mark it as one.
     #[cold]
     pub(super) fn is_cross_shard_step(&self, transfer: &Transfer) -> bool {
-        self.book.is_cross_shard && !transfer.flags.without(TransferFlags::ELSEWHERE).has_unknown()
+        self.book.is_cross_shard && !transfer.flags.without(TransferFlags::CROSS_SHARD).has_unknown()
     }
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no

@@ -64,7 +64,7 @@ impl TransferPlan {
         match self.effect {
             // This reservation has no separate record.
             Effect::Settle { .. } | Effect::Release { .. }
-                if self.record.flags.contains(TransferFlags::TO_ELSEWHERE) =>
+                if self.record.flags.contains(TransferFlags::TO_OTHER_SHARD) =>
             {
                 self.record.id
             }

@@ -8,10 +8,10 @@ use crate::customer::CustomerState;
 use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use crate::loan::register::customer;
 use crate::pendings::Pending;
-use crate::purpose::{PaymentStep, REST_CODE};
+use crate::purpose::{PaymentStep, REMAINDER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
-use crate::reversal::{is_reversal, previous_attempt_id, takes_back};
+use crate::reversal::{is_reversal, previous_attempt_id, reversed_payment_id};
 use crate::spending_change::SpendingChange;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -49,7 +49,9 @@ struct CompletedPayment {
 /// spending.
 fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
-    is_bank_id(record.id.get()) || is_loan_code(code) || matches!(code, DUE_CODE | RECOURSE_CODE | REST_CODE)
+    is_bank_id(record.id.get())
+        || is_loan_code(code)
+        || matches!(code, DUE_CODE | RECOURSE_CODE | REMAINDER_CODE)
 }
 
 fn is_loan_code(code: u16) -> bool {
@@ -75,7 +77,7 @@ impl View<'_> {
             {
                 None
             }
-            None => takes_back(transfer),
+            None => reversed_payment_id(transfer),
         };
         let Some(payment) = payment else { return Ok(Spending::Own) };
         let (to_clearing, from_clearing) =

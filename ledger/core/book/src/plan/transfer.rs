@@ -9,7 +9,7 @@ use crate::loan::money::MONEY_MAX;
 use crate::plan::View;
 use crate::purpose::LATE_ENTRY_CODE;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
-use crate::reversal::takes_back;
+use crate::reversal::reversed_payment_id;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
@@ -66,7 +66,7 @@ impl View<'_> {
         let spending = self.check_balances(request, sides, timestamp, amount)?;
         let record = Transfer { amount, timestamp, ..*transfer };
         // Funds stay reserved until the other shard has decided.
-        let reserves = TransferFlags::PENDING.with(TransferFlags::TO_ELSEWHERE);
+        let reserves = TransferFlags::PENDING.with(TransferFlags::TO_OTHER_SHARD);
         let effect =
             if transfer.flags.intersects(reserves) { Effect::Reserve(transfer.flags) } else { Effect::Post };
         let chain = if request.chain.is_zero() { timestamp } else { request.chain };
@@ -194,7 +194,7 @@ impl View<'_> {
         if request.transfer.code.get() == LATE_ENTRY_CODE && self.is_in_closed_period(request) {
             return request.reject_with(Status::PeriodIsClosed);
         }
-        if !debit.flags.with(credit.flags).intersects(AccountFlags::AGREED.with(AccountFlags::EARNS)) {
+        if !debit.flags.with(credit.flags).intersects(AccountFlags::RESTRICTED.with(AccountFlags::EARNS)) {
             return Ok(Spending::Own);
         }
         self.check_agreements(request, sides, timestamp, amount)
@@ -218,12 +218,12 @@ impl View<'_> {
         if spending != Spending::Own {
             return Ok(spending);
         }
-        if credit.flags.contains(AccountFlags::AGREED)
+        if credit.flags.contains(AccountFlags::RESTRICTED)
             && let Some(status) = self.payee_rejection((debit, credit), amount)
         {
             return request.reject_with(status);
         }
-        if debit.flags.contains(AccountFlags::AGREED)
+        if debit.flags.contains(AccountFlags::RESTRICTED)
             && let Some(status) = self.transfer_violation(
                 (sides.debit_slot, debit),
                 credit,
@@ -242,7 +242,7 @@ impl View<'_> {
         let value_on = Day::from_number(request.transfer.user_data_32.cast_signed());
         // The reversal of a late entry has the same code but takes effect today.
         self.book.behaviour().rejects_late_entries_in_closed_periods()
-            && takes_back(request.transfer).is_none()
+            && reversed_payment_id(request.transfer).is_none()
             && request.initiator == Originator::Client
             && value_on.is_some_and(|day| self.book.purposes.closed_through >= Some(day))
     }

@@ -48,9 +48,9 @@ impl Overlay {
         let customers = &book.purposes.customers;
         if book.behaviour().applies_customer_record_to_new_accounts()
             && home(account.id) != Home::Everywhere
-            && let Some(existing) = customers.whose(account.id)
+            && let Some(existing) = customers.owner_of(account.id)
         {
-            account.flags = account.flags.with(AccountFlags::AGREED);
+            account.flags = account.flags.with(AccountFlags::RESTRICTED);
             let planned = self.customers.entry(customer(account.id)).or_insert_with(|| existing.clone());
             planned.accounts.insert(slot);
         }
@@ -81,7 +81,7 @@ impl Overlay {
                 .record(&change);
         }
         if change.is_to_others
-            && let Some(existing) = book.purposes.customers.whose(change.account)
+            && let Some(existing) = book.purposes.customers.owner_of(change.account)
         {
             let number = customer(change.account);
             self.customers.entry(number).or_insert_with(|| existing.clone()).record_change(&change);
@@ -109,7 +109,7 @@ impl Overlay {
             Some(account) => *account,
             None => *book.accounts.get(slot),
         };
-        let has_agreements = account(self, plan.spender()).flags.contains(AccountFlags::AGREED);
+        let has_agreements = account(self, plan.spender()).flags.contains(AccountFlags::RESTRICTED);
         if has_agreements && book.behaviour().counts_chain_members_sequentially() {
             self.spend(book, plan);
         }
@@ -177,7 +177,7 @@ impl<'a> View<'a> {
     /// Returns the account's customer, if the customer has a record.
     pub(crate) fn customer_of(&self, account: AccountId) -> Option<&'a Customer> {
         let planned = self.overlay.and_then(|overlay| overlay.customers.get(&customer(account)));
-        planned.or_else(|| self.book.purposes.customers.whose(account))
+        planned.or_else(|| self.book.purposes.customers.owner_of(account))
     }
 
     /// Returns the limit of an account that has one.
@@ -258,12 +258,12 @@ impl<'a> View<'a> {
 
     pub(crate) fn last_account_timestamp(&self) -> Timestamp {
         let planned = self.overlay.map_or(Timestamp::ZERO, |overlay| overlay.last_account_timestamp);
-        self.book.accounts.last_stamp().max(planned)
+        self.book.accounts.last_timestamp().max(planned)
     }
 
     pub(crate) fn last_transfer_timestamp(&self) -> Timestamp {
         let planned = self.overlay.map_or(Timestamp::ZERO, |overlay| overlay.last_transfer_timestamp);
-        self.book.tail.last_transfer_stamp().max(planned)
+        self.book.tail.last_transfer_timestamp().max(planned)
     }
 
     pub(crate) fn has_account_timestamp(&self, timestamp: Timestamp) -> bool {
@@ -273,13 +273,13 @@ impl<'a> View<'a> {
                 .values()
                 .any(|slot| overlay.accounts.get(slot).is_some_and(|a| a.timestamp == timestamp))
         });
-        planned || self.book.accounts.has_stamp(timestamp)
+        planned || self.book.accounts.has_timestamp(timestamp)
     }
 
     pub(crate) fn has_transfer_timestamp(&self, timestamp: Timestamp) -> bool {
         let planned = self
             .overlay
             .is_some_and(|overlay| overlay.records.values().any(|record| record.timestamp == timestamp));
-        planned || self.book.tail.has_stamp(timestamp) || self.prefetch.has_timestamp(timestamp)
+        planned || self.book.tail.has_timestamp(timestamp) || self.prefetch.has_timestamp(timestamp)
     }
 }

@@ -31,7 +31,7 @@ impl Book {
     /// Posts the reserved funds of an outgoing payment.
     pub(super) fn settle_outgoing(&mut self, plan: &TransferPlan) {
         let id = plan.record.id;
-        if self.accounts.get(plan.debit).flags.contains(AccountFlags::AGREED) {
+        if self.accounts.get(plan.debit).flags.contains(AccountFlags::RESTRICTED) {
             let outgoing = *self.pendings.get(id).expect("only a reserved payment is posted");
             self.count_on_posting_date(plan, &outgoing);
         }
@@ -66,7 +66,7 @@ impl Book {
     }
 
     fn record_outgoing_spending(&mut self, plan: &TransferPlan) {
-        if self.accounts.get(plan.debit).flags.contains(AccountFlags::AGREED) {
+        if self.accounts.get(plan.debit).flags.contains(AccountFlags::RESTRICTED) {
             self.record_spending(plan);
         }
     }

@@ -46,7 +46,7 @@ impl Book {
         }
         // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
         // bank-generated id.
-        let is_cross_shard = plan.record.flags.intersects(TransferFlags::ELSEWHERE);
+        let is_cross_shard = plan.record.flags.intersects(TransferFlags::CROSS_SHARD);
         if is_by_bank || is_cross_shard && plan.spending == Spending::Exempt(Timestamp::ZERO) {
             return;
         }

@@ -25,7 +25,7 @@ impl Book {
             && self.purposes.customers.register_account(plan.account.id, slot)
         {
             let account = self.accounts.get_mut(slot);
-            account.flags = account.flags.with(AccountFlags::AGREED);
+            account.flags = account.flags.with(AccountFlags::RESTRICTED);
         }
         if !plan.limit.is_zero() {
             self.accounts.set_limit(slot, plan.limit);
@@ -40,7 +40,7 @@ impl Book {
     #[inline]
     pub(crate) fn post(&mut self, plan: &TransferPlan) {
         let record = &plan.record;
-        if record.flags.contains(TransferFlags::TO_ELSEWHERE) {
+        if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             match plan.effect {
                 Effect::Settle { .. } => self.settle_outgoing(plan),
                 Effect::Release { .. } => self.release_outgoing(plan),
@@ -48,7 +48,7 @@ impl Book {
             }
             return;
         }
-        if self.accounts.get(plan.spender()).flags.contains(AccountFlags::AGREED) {
+        if self.accounts.get(plan.spender()).flags.contains(AccountFlags::RESTRICTED) {
             self.record_spending(plan);
         }
         self.move_planned(plan);
@@ -95,10 +95,10 @@ impl Book {
             ledger: reserved.ledger,
             code: reserved.code,
             flags: TransferFlags::EXPIRY,
-            timestamp: self.tail.last_transfer_stamp(),
+            timestamp: self.tail.last_transfer_timestamp(),
             ..Transfer::default()
         };
-        if self.accounts.get(pending.debit).flags.contains(AccountFlags::AGREED) {
+        if self.accounts.get(pending.debit).flags.contains(AccountFlags::RESTRICTED) {
             let record = Transfer { timestamp: now, ..record };
             let [debit, credit] = slots;
             let spending = Spending::Own;
@@ -122,7 +122,7 @@ impl Book {
     /// Burns an id with a numeric reason; zero means no reason.
     fn burn_for(&mut self, id: TransferId, reason: u32) {
         self.tail.reserve_record();
-        let record = Transfer { user_data_32: reason, ..burned(id, self.tail.last_transfer_stamp()) };
+        let record = Transfer { user_data_32: reason, ..burned(id, self.tail.last_transfer_timestamp()) };
         self.tail.push(&record, [NO_SLOT, NO_SLOT]);
     }
 

@@ -20,7 +20,7 @@ use crate::quantity::{AccountId, Code, Timestamp, TransferId};
 pub use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 
 /// The code of the transfer that moves the remaining balance when a rule ends.
-pub const REST_CODE: u16 = 9_411;
+pub const REMAINDER_CODE: u16 = 9_411;
 
 /// The payee of a transfer, when that payee is on another shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -47,3 +47,6 @@ pub enum PaymentStep {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::RemotePayee as PayeeElsewhere;
+
+#[doc(hidden)]
+pub use self::REMAINDER_CODE as REST_CODE;

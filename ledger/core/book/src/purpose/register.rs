@@ -27,7 +27,7 @@ pub struct Held {
 
 impl Held {
     /// Returns the parties whose approval is still missing.
-    pub fn waits_for(&self) -> impl Iterator<Item = AccountId> + '_ {
+    pub fn missing_approvers(&self) -> impl Iterator<Item = AccountId> + '_ {
         self.released_by.iter().copied().filter(|party| !self.approvals.contains_key(party))
     }
 }

@@ -92,7 +92,7 @@ impl Book {
     }
 
     /// Returns the explicitly set value dates of transfers, for one account or for all.
-    pub fn said_value_dates(&self, account_id: Option<AccountId>) -> BTreeMap<TransferId, BusinessDate> {
+    pub fn explicit_value_dates(&self, account_id: Option<AccountId>) -> BTreeMap<TransferId, BusinessDate> {
         let slot = account_id.and_then(|account_id| self.accounts.slot_of(account_id));
         if account_id.is_some() && slot.and_then(|slot| self.deposits.of_account(slot)).is_none() {
             return BTreeMap::new();

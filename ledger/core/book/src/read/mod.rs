@@ -6,7 +6,7 @@ mod deposits;
 mod receivables;
 
 use crate::account::{Account, Balances};
-use crate::accounts::{shown, slot_to_index};
+use crate::accounts::{client_view, slot_to_index};
 use crate::book::Book;
 use crate::command::{AccountFilter, BalanceLine, OpenPending, QueryFilter};
 use crate::customer::Customer;
@@ -32,7 +32,7 @@ pub struct TimestampRange {
 impl TimestampRange {
     /// Returns the range of a filter, in which zero means unbounded. Returns `None` if nothing can match: a
     /// timestamp is out of range, or `min` exceeds `max`.
-    pub fn asked(min: Timestamp, max: Timestamp) -> Option<Self> {
+    pub fn from_filter(min: Timestamp, max: Timestamp) -> Option<Self> {
         let is_valid = |timestamp: Timestamp| timestamp.is_zero() || timestamp.is_in_range();
         if !is_valid(min) || !is_valid(max) {
             return None;
@@ -59,7 +59,7 @@ impl AccountFilter {
         if !can_match || !(self.debits || self.credits) {
             return None;
         }
-        TimestampRange::asked(self.timestamp_min, self.timestamp_max)
+        TimestampRange::from_filter(self.timestamp_min, self.timestamp_max)
     }
 
     /// Returns whether a journal record is a transfer that matches the filter, ignoring its timestamp.
@@ -80,7 +80,7 @@ impl QueryFilter {
         if self.limit == 0 {
             return None;
         }
-        TimestampRange::asked(self.timestamp_min, self.timestamp_max)
+        TimestampRange::from_filter(self.timestamp_min, self.timestamp_max)
     }
 
     /// Returns whether an account matches the filter, ignoring its timestamp.
@@ -96,7 +96,7 @@ impl QueryFilter {
     /// cross-shard payment is returned only by the payer's shard.
     pub fn matches_transfer(&self, record: &Transfer) -> bool {
         record.is_transfer()
-            && !record.flags.contains(TransferFlags::FROM_ELSEWHERE)
+            && !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
             && field_matches(self.user_data_128, record.user_data_128)
             && field_matches(self.user_data_64, record.user_data_64)
             && field_matches(self.user_data_32, record.user_data_32)
@@ -141,14 +141,15 @@ impl Book {
     /// Returns an account's spending rule and holds, and its customer's record.
     pub fn agreed_on(&self, account_id: AccountId) -> Option<(AccountRestrictions, Option<Customer>)> {
         let slot = self.accounts.slot_of(account_id)?;
-        let (restrictions, customer) = (self.purposes.get(slot), self.purposes.customers.whose(account_id));
+        let (restrictions, customer) =
+            (self.purposes.get(slot), self.purposes.customers.owner_of(account_id));
         (restrictions.is_some() || customer.is_some())
             .then(|| (restrictions.cloned().unwrap_or_default(), customer.cloned()))
     }
 
     /// Returns the account with this id, as a client sees it.
     pub fn account(&self, id: AccountId) -> Option<Account> {
-        self.accounts.slot_of(id).map(|slot| shown(self.accounts.get(slot)))
+        self.accounts.slot_of(id).map(|slot| client_view(self.accounts.get(slot)))
     }
 
     /// Returns the account with this id and all its reservations, in one read.
@@ -160,7 +161,7 @@ impl Book {
             expires_at: pending.expires_at().unwrap_or(Timestamp::ZERO),
         };
         Some(Position {
-            account: shown(self.accounts.get(slot)),
+            account: client_view(self.accounts.get(slot)),
             limit: self.accounts.limit(slot),
             pendings: self
                 .pendings
@@ -174,16 +175,16 @@ impl Book {
     /// Returns the accounts that match the filter, ordered by timestamp.
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let Some(range) = filter.range() else { return Vec::new() };
-        let slots = self.accounts.slot_at_stamp(range.min)
-            ..self.accounts.slot_at_stamp(Timestamp::new(range.max.get().saturating_add(1)));
+        let slots = self.accounts.slot_at_timestamp(range.min)
+            ..self.accounts.slot_at_timestamp(Timestamp::new(range.max.get().saturating_add(1)));
         let limit = usize::try_from(filter.limit).unwrap_or(usize::MAX);
         let account = |slot: usize| self.accounts.table.read(slot);
         let is_match =
             |slot: &usize| filter.matches_account(&account(*slot)) && self.accounts.serves(account(*slot).id);
         if filter.reversed {
-            slots.rev().filter(is_match).take(limit).map(|slot| shown(&account(slot))).collect()
+            slots.rev().filter(is_match).take(limit).map(|slot| client_view(&account(slot))).collect()
         } else {
-            slots.filter(is_match).take(limit).map(|slot| shown(&account(slot))).collect()
+            slots.filter(is_match).take(limit).map(|slot| client_view(&account(slot))).collect()
         }
     }
 
@@ -307,7 +308,7 @@ impl Book {
 
     /// Calls the callback with the balances before record `number` of each account that has an entry in the
     /// tail from that record on. An account may be reported several times; the first report is the valid one.
-    pub fn tail_standing(&self, number: RecordNumber, mut visit: impl FnMut(AccountSlot, Balances)) {
+    pub fn visit_balances_before(&self, number: RecordNumber, mut visit: impl FnMut(AccountSlot, Balances)) {
         for chunk in self.tail.chunks() {
             let preceding =
                 usize::try_from(number.get().saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
@@ -344,7 +345,7 @@ impl Book {
 
     /// Returns the number of the first record with a timestamp at or after the given one, or `None` if that
     /// record may be older than the tail.
-    pub fn tail_number_at_stamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
+    pub fn tail_number_at_timestamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
         let is_below = |record: &Transfer| record.timestamp < timestamp;
         let mut found = None;
         for chunk in self.tail.chunks() {
@@ -384,10 +385,7 @@ fn post(balances: &mut Balances, side: AccountSide, record: &Transfer, released:
 
 /// The inverse of [`post`].
 fn unpost(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
-    assert!(
-        Movement::of(record.flags, record.amount, released).take_back(balances, side),
-        "{REPLAY_INVARIANT}"
-    );
+    assert!(Movement::of(record.flags, record.amount, released).revert(balances, side), "{REPLAY_INVARIANT}");
 }
 
 /// A walk over one account's entries in one chunk.

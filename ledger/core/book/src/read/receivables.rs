@@ -3,7 +3,7 @@
 use crate::account::Account;
 use crate::book::Book;
 use crate::loan::classes::Classes;
-use crate::purpose::REST_CODE;
+use crate::purpose::REMAINDER_CODE;
 use crate::purpose::register::RemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day};
@@ -59,7 +59,7 @@ impl Book {
     }
 
     /// Returns the transfers that pay the remainders of ended rules to accounts on other shards.
-    pub fn rest_payments(&self, limit: usize) -> Vec<Transfer> {
+    pub fn remainder_payments(&self, limit: usize) -> Vec<Transfer> {
         let served = self.purposes.remainders.iter().filter_map(|(id, remainder)| {
             let account = self.accounts.get(remainder.from);
             self.accounts.serves(account.id).then_some((id, account, remainder))
@@ -70,7 +70,7 @@ impl Book {
             credit_account_id: remainder.to,
             amount: remainder.amount,
             ledger: account.ledger,
-            code: Code::new(REST_CODE),
+            code: Code::new(REMAINDER_CODE),
             flags: TransferFlags::BALANCING_DEBIT,
             ..Transfer::default()
         };

@@ -134,7 +134,7 @@ impl ReceivableAction {
     }
 
     /// Returns the assignment, if the operation has one.
-    pub fn passing(&self) -> Option<&Passing> {
+    pub fn assignment(&self) -> Option<&Passing> {
         match self {
             Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => Some(assignment),
             Self::Confirm { .. } | Self::Settle { .. } => None,

@@ -381,7 +381,7 @@ impl Receivables {
     }
 
     /// Returns an error message for each claim whose parts do not add up.
-    pub fn faults(&self) -> Vec<String> {
+    pub fn violated_invariants(&self) -> Vec<String> {
         let mut errors = Vec::new();
         for index in 0..to_u32(self.claims.len()) {
             let claim = self.claim(index);
@@ -594,6 +594,6 @@ mod tests {
                 );
             }
         }
-        assert_eq!(receivables.faults(), Vec::<String>::new());
+        assert_eq!(receivables.violated_invariants(), Vec::<String>::new());
     }
 }

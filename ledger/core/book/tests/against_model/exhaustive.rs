@@ -204,8 +204,8 @@ impl Harness {
     }
 
     fn apply(&mut self, scenario: &mut Scenario, command: &Command<'_>) {
-        self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
-        let book_result = self.book.apply(command, self.clock, &Prefetch::nothing());
+        self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.timestamp_count()).unwrap());
+        let book_result = self.book.apply(command, self.clock, &Prefetch::empty());
         let model_result = scenario.model.apply(command, self.clock);
         assert_eq!(
             book_result, model_result,

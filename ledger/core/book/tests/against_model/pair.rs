@@ -48,7 +48,7 @@ impl Sealed {
 
     /// Prefetches the records that a command needs, as storage would.
     pub(crate) fn prefetch(&self, command: &Command<'_>) -> Prefetch {
-        let mut prefetch = Prefetch::nothing();
+        let mut prefetch = Prefetch::empty();
         let referenced = Named::by(command);
         for id in referenced.ids.iter().chain(&referenced.pending_ids) {
             if let Some(record) = self.records.get(id) {
@@ -60,7 +60,7 @@ impl Sealed {
         }
         for timestamp in referenced.stamps {
             if self.transfers().any(|transfer| transfer.timestamp == timestamp) {
-                prefetch.add_stamp(timestamp);
+                prefetch.add_timestamp(timestamp);
             }
         }
         prefetch
@@ -85,7 +85,7 @@ impl Pair {
 
     /// Applies the command to both at the next timestamps and asserts identical replies.
     pub(crate) fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
+        self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.timestamp_count()).unwrap());
         let prefetch = self.sealed.prefetch(command);
         let book_result = self.book.apply(command, self.clock, &prefetch);
         let model_result = self.model.apply(command, self.clock);

@@ -609,9 +609,9 @@ fn random_commands_match_the_model() {
         // Check coverage: scenarios that never trigger a rule prove nothing about it.
         let missing = CreateTransferStatus::ALL.iter().filter(|status| {
             !statuses.contains_key(status)
-                && !CreateTransferStatus::OF_SEVERAL_SHARDS.contains(status)
+                && !CreateTransferStatus::MULTI_SHARD_REJECTIONS.contains(status)
                 // The model has no spending rules; `purpose.rs` tests each of their rejections.
-                && !CreateTransferStatus::OF_RULES.contains(status)
+                && !CreateTransferStatus::RULE_REJECTIONS.contains(status)
         });
         assert!(multi_member_chain_ends > 0);
         assert_eq!(missing.collect::<Vec<_>>(), Vec::<&CreateTransferStatus>::new());

@@ -11,7 +11,7 @@ use fen_deposits::{
     AnnualRate, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Counting, Deposit,
     DepositTerms, Early, EarlyWay, HeldRate, IntroductoryRates, Minimum, MinimumBy, Movement, Overdraft,
     Posting, PostingEvery, RateChange, RoundingUnit, RunningDeposit, TakenBack, Term, Tier, TierRule,
-    Withholding, interest_with_taken_back,
+    Withholding, interest_with_reversals,
 };
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;
@@ -124,7 +124,7 @@ fn lifetime_balance_with_reversals(
         movements,
         terms: terms.clone(),
     };
-    interest_with_taken_back(&deposit, reversals).unwrap().balance
+    interest_with_reversals(&deposit, reversals).unwrap().balance
 }
 
 /// Runs a scenario on a book, closing at most `days_at_once` days per step, and then closes the account.
@@ -188,7 +188,7 @@ fn posted_before(terms: &DepositTerms, log: &MovementLog, through: Day) -> i128 
     let movements = movements.collect();
     let deposit =
         Deposit { opened_on: opened_on(), through, closed_on: None, movements, terms: terms.clone() };
-    interest_with_taken_back(&deposit, &log.reversals()).unwrap().total_interest
+    interest_with_reversals(&deposit, &log.reversals()).unwrap().total_interest
 }
 
 /// Runs a scenario with value date changes and then closes the account. Each correction is either specified,

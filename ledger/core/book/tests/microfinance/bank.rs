@@ -75,7 +75,7 @@ impl Bank {
     /// Creates a bank with a cash account and the given accounts, which cannot be overdrawn.
     pub(super) fn new(product: Product, accounts: impl IntoIterator<Item = u128>) -> Self {
         let mut book = Book::new();
-        book.behave(Behaviour::NEWEST);
+        book.set_behaviour(Behaviour::NEWEST);
         let mut bank = Self { book, today: -1, last_id: 1 << 40, pages: Pages::default() };
         bank.open(AccountId::new(CASH), AccountFlags::NONE);
         for id in accounts {
@@ -94,8 +94,8 @@ impl Bank {
 
     /// Applies a command with no spare timestamp.
     pub(super) fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let timestamp = self.book.clock().get() + u64::try_from(self.book.stamp_count(command)).unwrap();
-        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing())
+        let timestamp = self.book.clock().get() + u64::try_from(self.book.timestamp_count(command)).unwrap();
+        self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
     }
 
     /// Closes days in chunks of three loans.
@@ -200,7 +200,7 @@ impl Bank {
         let records = self.book.tail().chunks().flat_map(|chunk| &chunk.records);
         let timestamps = records.filter(|record| record.is_transfer()).map(|record| record.timestamp);
         assert!(timestamps.is_sorted_by(|earlier, later| earlier < later));
-        assert!(self.book.tail().last_transfer_stamp() <= self.book.clock());
+        assert!(self.book.tail().last_transfer_timestamp() <= self.book.clock());
     }
 
     /// Returns a second bank in the same state.

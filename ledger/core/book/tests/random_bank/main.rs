@@ -51,7 +51,7 @@ impl Bank {
         let mut book = Book::new();
         let newest = u64::from(Behaviour::NEWEST.get());
         let version = if rng.once_in(3) { 1 + rng.below(newest) } else { newest };
-        book.behave(Behaviour::new(u16::try_from(version).unwrap()));
+        book.set_behaviour(Behaviour::new(u16::try_from(version).unwrap()));
         let mut bank = Self { book, rng, ids: vec![1], events: vec![1], replies: Vec::new(), is_verbose };
         bank.open_accounts();
         bank.fund_accounts();
@@ -64,8 +64,9 @@ impl Bank {
         // Mirror the log, which never accepts a command that does not decode.
         assert!(Command::decode(kind, body).is_ok(), "a generated command is well-formed: {command:?}");
         let elapsed_ns = if self.rng.once_in(5) { self.rng.below(5_000_000_000) } else { 0 };
-        let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + elapsed_ns;
-        let reply = self.book.apply(command, Timestamp::new(timestamp), &Prefetch::nothing());
+        let timestamp =
+            self.book.clock().get() + u64::try_from(command.timestamp_count()).unwrap() + elapsed_ns;
+        let reply = self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty());
         self.trace(&reply);
         self.replies.push(reply.clone());
         reply

@@ -82,7 +82,7 @@ impl World {
         world.book.apply(
             &Command::CreateAccounts(&accounts),
             Timestamp::new(world.clock),
-            &Prefetch::nothing(),
+            &Prefetch::empty(),
         );
         assert_eq!(world.put(product), ProductStatus::Created);
         world
@@ -96,8 +96,8 @@ impl World {
             "commands must round-trip through their encoding"
         );
         let command = Command::Loans(&body);
-        self.clock += u64::try_from(command.stamp_count()).unwrap();
-        let Reply::Loans(reply) = self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
+        self.clock += u64::try_from(command.timestamp_count()).unwrap();
+        let Reply::Loans(reply) = self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::empty())
         else {
             panic!("expected a loan reply to a loan command")
         };
@@ -118,9 +118,9 @@ impl World {
         let order = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
         let body = AgreementCommand::Orders(vec![order]).encode();
         let command = Command::Agreements(&body);
-        self.clock += u64::try_from(command.stamp_count()).unwrap();
+        self.clock += u64::try_from(command.timestamp_count()).unwrap();
         let Reply::Agreements(outcomes) =
-            self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
+            self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::empty())
         else {
             panic!("expected an agreements reply")
         };
@@ -179,11 +179,7 @@ impl World {
         };
         self.clock += 1;
         let command = [transfer];
-        self.book.apply(
-            &Command::CreateTransfers(&command),
-            Timestamp::new(self.clock),
-            &Prefetch::nothing(),
-        );
+        self.book.apply(&Command::CreateTransfers(&command), Timestamp::new(self.clock), &Prefetch::empty());
     }
 
     /// Returns the loan as a lookup reports it.

@@ -32,5 +32,5 @@ pub(super) fn post(balances: &mut Balances, block: &Block, row: usize, side: Acc
 
 /// The inverse of [`post`]: restores the balances from before the row.
 pub(super) fn undo(balances: &mut Balances, block: &Block, row: usize, side: AccountSide) {
-    let _is_consistent = movement(block, row).take_back(balances, side);
+    let _is_consistent = movement(block, row).revert(balances, side);
 }

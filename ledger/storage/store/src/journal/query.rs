@@ -142,7 +142,7 @@ fn matches_filter(filter: &QueryFilter, block: &Block, row: usize) -> bool {
         && timestamp >= filter.timestamp_min
         && (filter.timestamp_max.is_zero() || timestamp <= filter.timestamp_max)
         && is_transfer(block, row)
-        && !block.flags(row).contains(TransferFlags::FROM_ELSEWHERE)
+        && !block.flags(row).contains(TransferFlags::FROM_OTHER_SHARD)
 }
 
 impl Iterator for QueryTransfers<'_> {

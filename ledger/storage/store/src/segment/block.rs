@@ -267,7 +267,7 @@ impl Block {
 
     /// Returns the id of the pending transfer that a row ends, or zero if it ends none.
     pub(crate) fn resolved_pending_id(&self, row: usize) -> TransferId {
-        let is_cross_shard = self.flags(row).intersects(TransferFlags::ELSEWHERE);
+        let is_cross_shard = self.flags(row).intersects(TransferFlags::CROSS_SHARD);
         if is_cross_shard { TransferId::ZERO } else { self.pending_id(row) }
     }
 

@@ -203,7 +203,7 @@ impl Fixture {
     }
 
     fn send_agreements(&mut self, mut commands: Vec<AgreementOrder>) -> &'static str {
-        let shards = if commands[0].act.is_the_banks() {
+        let shards = if commands[0].act.is_bank_wide() {
             0..self.bank.shards.len()
         } else {
             let home = self.bank.home(commands[0].account_id);

@@ -50,7 +50,7 @@ fn spending_rule_remainder_is_paid_across_shards() {
         let before = fixture.observe();
         fixture.close_through("2026-01-22");
         let home = fixture.bank.home(fixture.anna);
-        let remainders = fixture.bank.shards[home].shard().book().rest_payments(10);
+        let remainders = fixture.bank.shards[home].shard().book().remainder_payments(10);
         assert_eq!(remainders.len(), 1);
         for _twice in 0..2 {
             let sent = steps::mark_cross_shard(
@@ -61,7 +61,7 @@ fn spending_rule_remainder_is_paid_across_shards() {
             fixture.bank.settle();
             let after = fixture.observe();
             assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
-            assert_eq!(fixture.bank.shards[home].shard().book().rest_payments(10), []);
+            assert_eq!(fixture.bank.shards[home].shard().book().remainder_payments(10), []);
         }
         fixture.check("remainder of a spending rule");
     }

@@ -14,7 +14,7 @@ impl Book {
         let mut count = 0_usize;
         while count < budget {
             let Some(index) = self.deposits.next_dormancy_check(next_day) else { break };
-            self.day_end_item = Some(DayEndItem::Deposit(index));
+            self.day_end_item = Some(DayEndItem::Deposit(index).into());
             count = count.saturating_add(1);
             let dormancy_date = self.deposits.would_be_dormant_on(index);
             if dormancy_date.is_some_and(|date| date <= next_day) {

@@ -83,7 +83,7 @@ impl Book {
         let record = *self.deposits.record(index);
         self.deposits.record_mut(index).payments = 0;
         let account_id = self.accounts.get(record.account).id;
-        let customer = self.purposes.customers.whose(account_id);
+        let customer = self.purposes.customers.owner_of(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
         let product = self.deposits.version(record.version);
         let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
@@ -214,7 +214,7 @@ impl Book {
                 prefetched = self.prefetch_deposits(next_day);
             }
             let Some(index) = self.deposits.wake(next_day) else { break };
-            self.day_end_item = Some(DayEndItem::Deposit(index));
+            self.day_end_item = Some(DayEndItem::Deposit(index).into());
             prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
             let owner = self.accounts.get(self.deposits.record(index).account).id;

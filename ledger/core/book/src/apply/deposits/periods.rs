@@ -111,7 +111,7 @@ impl Book {
         let is_complete = period.end.is_some();
         let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
-                running.earned_apart(from, to, is_complete, balances)?;
+                running.earned_separately(from, to, is_complete, balances)?;
             Due { interest: on_credit, on_overdraft, tax: tax.saturating_neg(), ..Due::default() }
         } else {
             let earned = running.earned(from, to, is_complete, balances)?;

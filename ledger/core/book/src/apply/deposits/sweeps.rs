@@ -78,7 +78,7 @@ impl Book {
                 break;
             };
             count = count.saturating_add(1);
-            self.day_end_item = Some(DayEndItem::Deposit(deposit_index));
+            self.day_end_item = Some(DayEndItem::Deposit(deposit_index).into());
             self.loans.business_date =
                 starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
             if !self.deposits.record(agreement.to).is_open() {
@@ -94,7 +94,7 @@ impl Book {
     fn sweepable_amount(&self, slot: AccountSlot) -> i128 {
         let account = self.accounts.get(slot);
         let agreements = self.purposes.get(slot);
-        let customer = self.purposes.customers.whose(account.id);
+        let customer = self.purposes.customers.owner_of(account.id);
         let is_dormant =
             self.deposits.is_dormant(slot) && self.behaviour().protects_dormant_accounts_from_sweeps();
         let is_blocked = is_dormant

@@ -3,7 +3,7 @@
 
 use super::posting::PostingDetails;
 use crate::book::Book;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_item::DayEndTask;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
@@ -19,12 +19,12 @@ impl Book {
         for count in 0..budget {
             let state = &self.microfinance;
             if let Some((_, key)) = state.calendar.first().copied().filter(|(on, _)| *on <= day) {
-                self.day_end_item = Some(DayEndItem::Borrower(key.0.get()));
+                self.day_end_item = Some(DayEndTask::Borrower(key.0.get()));
                 *timestamp = self.roll_takings_loan(key, day, *timestamp);
             } else if let Some((on, id)) = state.stale.first().copied().filter(|(on, _)| *on <= day) {
                 let borrower =
                     state.secured.get(&id).and_then(|security| self.accounts.slot_of(security.borrower));
-                self.day_end_item = borrower.map(|slot| DayEndItem::Borrower(slot.get()));
+                self.day_end_item = borrower.map(|slot| DayEndTask::Borrower(slot.get()));
                 self.microfinance.stale.remove(&(on, id));
                 // A loan that has moved to another shard is processed there.
                 if borrower.is_some() {

@@ -26,7 +26,7 @@ use crate::outcome::Outcome;
 use crate::plan::{Effect, Overlay, Spending, TransferPlan, TransferRequest, View};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Timestamp};
-use crate::reversal::takes_back;
+use crate::reversal::reversed_payment_id;
 use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
 
@@ -106,7 +106,7 @@ impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for WithSales<B> {
             book.post_refund(plan, **refund);
         }
         let output = B::post(book, plan);
-        if plan.record.flags.contains(TransferFlags::TO_ELSEWHERE) {
+        if plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             if book.microfinance.account(plan.debit).is_some() {
                 book.end_refund_in_flight(plan);
             }
@@ -135,7 +135,7 @@ const fn is_posted(plan: &TransferPlan) -> bool {
 
 /// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
 fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refund)> {
-    let (book, payment) = (view.book, takes_back(transfer)?);
+    let (book, payment) = (view.book, reversed_payment_id(transfer)?);
     let slot = book.accounts.slot_of(transfer.debit_account_id)?;
     let account = book.microfinance.account(slot)?;
     if transfer.flags.intersects(INEXACT) || !book.has_safe_totals(slot) {
@@ -161,13 +161,13 @@ fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refu
 
 impl Book {
     /// Returns the number of timestamps that a command uses in this book. It exceeds
-    /// [`Command::stamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
+    /// [`Command::timestamp_count`] for transfers once the book has a takings loan, so a log owner must reserve
     /// this number.
-    pub fn stamp_count(&self, command: &Command<'_>) -> usize {
+    pub fn timestamp_count(&self, command: &Command<'_>) -> usize {
         if self.microfinance.has_takings() {
-            command.stamp_count_with_takings()
+            command.timestamp_count_with_takings()
         } else {
-            command.stamp_count()
+            command.timestamp_count()
         }
     }
 
@@ -235,7 +235,7 @@ impl Book {
             }
             loan.refund(amount, refund.paid_on.unwrap_or(day));
         });
-        if reversal.record.flags.contains(TransferFlags::TO_ELSEWHERE) {
+        if reversal.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             let in_flight = &mut self.microfinance.account_mut(slot).refunds_in_flight;
             in_flight.insert(reversal.record.id, Refund { amount, ..refund });
         }
@@ -258,11 +258,11 @@ impl Book {
 
 impl Command<'_> {
     /// Returns the number of timestamps that the command uses in a book with takings loans.
-    pub fn stamp_count_with_takings(&self) -> usize {
+    pub fn timestamp_count_with_takings(&self) -> usize {
         let has_transfers = matches!(
             self,
             Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
         );
-        self.stamp_count().saturating_mul(if has_transfers { TIMESTAMPS_PER_SALE } else { 1 })
+        self.timestamp_count().saturating_mul(if has_transfers { TIMESTAMPS_PER_SALE } else { 1 })
     }
 }

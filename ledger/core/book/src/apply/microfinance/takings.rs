@@ -102,7 +102,7 @@ impl Book {
         let has_limits = limits.borrowers.is_some()
             || limits.exposure.is_some()
             || limits.exposure_per_borrower.is_some()
-            || customers.whose(account).is_some_and(|entry| entry.record.owed_max.is_some());
+            || customers.owner_of(account).is_some_and(|entry| entry.record.owed_max.is_some());
         let loans = has_limits.then(|| self.takings_loans()).into_iter().flatten();
         for loan in loans.filter(|loan| loan.principal.is_positive() && loan.ledger == product.ledger) {
             let is_own = customer(loan.account_id) == borrower.customer;
@@ -155,7 +155,7 @@ impl Book {
         require(amount <= self.free_funds(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
         let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
         let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
-        if !voluntary.is_zero() && payer.flags.contains(AccountFlags::AGREED) {
+        if !voluntary.is_zero() && payer.flags.contains(AccountFlags::RESTRICTED) {
             let check = PaymentCheck {
                 payer: (key.0, payer),
                 payee: (payee, None),

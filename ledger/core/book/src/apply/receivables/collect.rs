@@ -108,7 +108,7 @@ impl Book {
         let in_flight = self.receivables.in_flight_count();
         while used < budget {
             let Some(claim_index) = self.receivables.next_due(starting_day) else { break };
-            self.day_end_item = Some(DayEndItem::Receivable(claim_index));
+            self.day_end_item = Some(DayEndItem::Receivable(claim_index).into());
             let parts = self.receivables.claim(claim_index).parts;
             // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
             // The per-product loan accruals are posted afterwards.

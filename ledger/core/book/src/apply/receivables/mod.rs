@@ -16,7 +16,7 @@ use crate::receivables::register::{PartFilter, day};
 use crate::receivables::status::ReceivableStatus as Status;
 use crate::receivables::tables::{Assignment, Claim, FAILED, Hand, IN_FLIGHT, NEVER, WITH_RECOURSE};
 use crate::receivables::{AMOUNT_MAX, PARTS_MAX};
-use crate::reversal::takes_back;
+use crate::reversal::reversed_payment_id;
 use crate::status::CreateTransferStatus;
 use fen_terms::Day;
 
@@ -411,7 +411,7 @@ impl Book {
             return created;
         }
         let payment = self.sale_payment(&Assignment::for_sale(claim_index, request, price));
-        if let Some(sale) = takes_back(&payment) {
+        if let Some(sale) = reversed_payment_id(&payment) {
             // A sale's payment cannot be reversed on its own.
             self.payment_steps.insert(payment.id, PaymentStep::TakesBack(sale));
         }

@@ -11,7 +11,7 @@ use crate::quantity::{Amount, Code, TransferId};
 use crate::receivables::SALE_CODE;
 use crate::receivables::order::ReceivableAction;
 use crate::receivables::tables::Assignment;
-use crate::reversal::takes_back;
+use crate::reversal::reversed_payment_id;
 use crate::transfer::Transfer;
 
 impl Book {
@@ -37,7 +37,7 @@ impl Book {
 
     /// Returns the payments of a command's sales that reverse earlier sales. Storage must prefetch the
     /// original payments.
-    pub fn sales_taken_back(&self, command: &Command<'_>) -> Vec<Transfer> {
+    pub fn sale_reversals(&self, command: &Command<'_>) -> Vec<Transfer> {
         let Command::Agreements(body) = command else { return Vec::new() };
         if !self.receivables.has_claims() {
             return Vec::new();
@@ -49,6 +49,6 @@ impl Book {
             let claim = self.receivables.find(order.receivable_id)?;
             Some(self.sale_payment(&Assignment::for_sale(claim, passing, *price)))
         });
-        payments.filter(|payment| takes_back(payment).is_some()).collect()
+        payments.filter(|payment| reversed_payment_id(payment).is_some()).collect()
     }
 }

@@ -44,7 +44,8 @@ impl Deposits {
     /// Returns the key of the totals that include a deposit at the end of a day.
     pub(crate) fn accrual_key(&self, index: u32, today: Day) -> AccrualKey {
         let (group, opened_on) = (self.group_of(index), self.record(index).opened_on);
-        let has_introductory_rates = self.accrual_product(group).terms.has_first_rates(day(opened_on), today);
+        let has_introductory_rates =
+            self.accrual_product(group).terms.has_introductory_rates(day(opened_on), today);
         (group, if has_introductory_rates { opened_on } else { STANDARD_RATES })
     }
 
@@ -68,7 +69,7 @@ impl Deposits {
     pub(crate) fn end_introductory_rates(&mut self, today: Day) {
         let is_expired = |(group, opened_on): &AccrualKey| {
             *opened_on != STANDARD_RATES
-                && !self.accrual_product(*group).terms.has_first_rates(day(*opened_on), today)
+                && !self.accrual_product(*group).terms.has_introductory_rates(day(*opened_on), today)
         };
         let expired: Vec<AccrualKey> =
             self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
@@ -91,7 +92,7 @@ impl Deposits {
         if terms.term.is_none() || record.from <= record.opened_on {
             return from;
         }
-        Accruing { terms }.goes_on_from(from.plus_days(-1).unwrap_or(from))
+        Accruing { terms }.first_unposted_day(from.plus_days(-1).unwrap_or(from))
     }
 
     /// Returns whether a deposit earns interest on a day.
@@ -115,7 +116,7 @@ impl Deposits {
     /// effect.
     pub(crate) fn prepare_product_change(&mut self, product: &DepositProduct, today: Day) {
         let Some((_, current)) = self.product(product.id) else { return };
-        if !(Accruing { terms: &current.terms }).goes_on_as(&product.terms, today) {
+        if !(Accruing { terms: &current.terms }).is_unaffected_by(&product.terms, today) {
             let group = self.savings_of(product.id);
             self.requeue_group(group);
         }

@@ -74,7 +74,7 @@ impl Deposits {
         let value_days = self.value_days.table.len();
         let has_details = value_days > 0
             || !self.details.is_empty()
-            || self.versions.iter().any(|product| product.terms.has_later_fields());
+            || self.versions.iter().any(|product| product.terms.has_extended_fields());
         if extended.is_empty() && self.sweeps.is_empty() && !has_details {
             return;
         }

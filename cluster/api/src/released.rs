@@ -1,0 +1,77 @@
+//! Aliases that keep the method names of earlier releases for the programs that use them.
+
+#![allow(missing_docs, reason = "each is an alias of the item that it names")]
+
+use crate::problems::Problem;
+use crate::{
+    BatchingDelay, Client, ClientError, ClientFuture, ClientOptions, ClientSecurity, ClusterStatus, Token,
+    wire,
+};
+use fen_book::TransferId;
+use fen_book::payment_files::{Instructions, Which};
+use std::path::Path;
+use std::time::Duration;
+
+#[doc(hidden)]
+impl Client {
+    pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
+        self.requested_by(ids).await
+    }
+
+    pub async fn standing(&self, which: Which) -> Result<Instructions, ClientError> {
+        self.standing_instructions(which).await
+    }
+
+    pub fn bearing(
+        token: Option<Token>,
+        addresses: &[String],
+        options: ClientOptions,
+    ) -> Result<Self, ClientError> {
+        Self::with_token(token, addresses, options)
+    }
+
+    pub fn giving_reason(self, reason: &str) -> Result<Self, ClientError> {
+        self.with_reason(reason)
+    }
+
+    pub fn reaching_somebody_within(self, timeout: Duration) -> Self {
+        self.with_unreachable_timeout(timeout)
+    }
+
+    pub fn telling_age(self, on_stale_response: fn(Duration)) -> Self {
+        self.with_stale_callback(on_stale_response)
+    }
+
+    pub fn note_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
+        self.report_backup(at_ms, is_checked)
+    }
+
+    pub async fn keep_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
+        self.store_texts(chunk).await
+    }
+}
+
+#[doc(hidden)]
+impl BatchingDelay {
+    pub fn sets_out(&mut self, count: usize, expected: usize) {
+        self.record_sent(count, expected);
+    }
+}
+
+#[doc(hidden)]
+impl ClusterStatus {
+    pub fn troubles(&self) -> Vec<Problem> {
+        self.problems()
+    }
+
+    pub fn is_well(&self) -> bool {
+        self.is_healthy()
+    }
+}
+
+#[doc(hidden)]
+impl ClientSecurity {
+    pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
+        Self::from_directory(directory, server_name)
+    }
+}

@@ -1,0 +1,181 @@
+//! The source shard's last steps of a cross-shard transfer: it posts or voids the reserved amount according to
+//! the target shard's decision, and removes completed transfers. See `cross_shard_transfer.rs`.
+
+use super::{ShardLedger, invalid_entry};
+use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
+use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use bytes::{Bytes, BytesMut};
+use fen_api::records::{self, PackedResult};
+use fen_book::clearing::{self, Step, step_id};
+use fen_book::{Amount, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use std::io;
+
+/// Number of payments prefetched before they are decided. Large enough for the memory accesses to overlap.
+const LOOK_AHEAD: usize = 32;
+
+impl ShardLedger {
+    /// Source shard: posts or voids the reserved amounts according to the target's decisions.
+    pub(super) fn decide(&mut self, proposal: u64, target_decisions: &[LegDecision]) -> io::Result<Bytes> {
+        let mut settles = Vec::new();
+        let mut decisions = SentDecisions::default();
+        let mut results = Vec::with_capacity(target_decisions.len());
+        for (index, decision) in target_decisions.iter().enumerate() {
+            if index.is_multiple_of(LOOK_AHEAD) {
+                let next = target_decisions[index..].iter().take(LOOK_AHEAD);
+                self.cross_shard_transfers.prefetch(&next.map(|decision| decision.id));
+            }
+            let open = self.cross_shard_transfers.get(decision.id);
+            let open = open.filter(|open| open.stage() == Stage::Out && self.owns_payer(open));
+            let Some(open) = open else {
+                results.push((
+                    PackedResult { timestamp: self.shard.book().clock(), status: 0 },
+                    Disposition::Known,
+                ));
+                continue;
+            };
+            let status =
+                decision.status().ok_or_else(|| invalid_entry("decision status from a later release"))?;
+            let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
+            if open.has_one_record() {
+                let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
+                decisions.add(results.len(), open.initiator(), clearing::decided(&open.transfer, amount));
+                self.cross_shard_transfers.remove(decision.id);
+            } else {
+                self.decide_hold(decision, status, open.is_reservation(), &mut settles)?;
+                self.settled.push((Milestone::Decision, decision.id, result));
+            }
+            results.push((result, Disposition::Final));
+        }
+        self.settle_holds(proposal, settles)?;
+        self.settle_sent(proposal, &decisions, &mut results)?;
+        let mut response = BytesMut::with_capacity(target_decisions.len() * records::RESULT_BYTES);
+        for (result, state) in results {
+            steps::put_result(&mut response, result, state);
+        }
+        Ok(response.freeze())
+    }
+
+    /// Applies a decision to a reservation that has its own record.
+    fn decide_hold(
+        &mut self,
+        decision: &LegDecision,
+        status: Status,
+        is_reservation: bool,
+        settles: &mut Vec<Transfer>,
+    ) -> io::Result<()> {
+        let is_pending = self.shard.book().pendings().get(decision.id).is_some();
+        if status == Status::Created && is_reservation {
+            let stage = if is_pending { Stage::Reserved } else { Stage::Voiding };
+            self.cross_shard_transfers.advance(decision.id, stage, Amount::ZERO);
+            return Ok(());
+        }
+        if is_pending {
+            settles.push(settle(decision, status));
+        } else if status == Status::Created {
+            return Err(invalid_entry("an in-flight transfer without a timeout must remain reserved"));
+        }
+        self.cross_shard_transfers.remove(decision.id);
+        Ok(())
+    }
+
+    fn settle_holds(&mut self, proposal: u64, settles: Vec<Transfer>) -> io::Result<()> {
+        let voids: Vec<bool> = settles
+            .iter()
+            .map(|settle| settle.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
+            .collect();
+        let outcomes = self.resolve_pending(proposal, Step::Settle, settles)?;
+        for (voids, outcome) in voids.into_iter().zip(outcomes) {
+            // A reservation that expires at this exact time is released anyway.
+            let expired = voids && outcome.status == Status::PendingTransferExpired;
+            if outcome.status != Status::Created && !expired {
+                return Err(invalid_entry(format!(
+                    "cannot post or void a reservation against a clearing account: {}",
+                    outcome.status
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Settles single-record payments. Each record carries its original caller, and the client receives that
+    /// record's timestamp.
+    fn settle_sent(
+        &mut self,
+        proposal: u64,
+        decisions: &SentDecisions,
+        results: &mut [(PackedResult, Disposition)],
+    ) -> io::Result<()> {
+        let mut first = 0;
+        for same_caller in decisions.callers.chunk_by(|left, right| left == right) {
+            let last = first + same_caller.len();
+            let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
+            self.shard.set_caller(&name);
+            self.shard.moves_between_shards();
+            let events = &decisions.events[first..last];
+            let outcomes = self.post_transfers(proposal, events)?;
+            for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes)
+            {
+                if outcome.status != Status::Created {
+                    return Err(invalid_entry(format!(
+                        "cannot apply the decision for a cross-shard payment: {}",
+                        outcome.status
+                    )));
+                }
+                let (result, _) = &mut results[*index];
+                result.timestamp = outcome.timestamp;
+                self.settled.push((Milestone::Decision, event.id, *result));
+            }
+            first = last;
+        }
+        if first > 0 {
+            self.shard.set_caller(&self.caller.name);
+        }
+        Ok(())
+    }
+
+    /// Source shard: removes transfers that are complete.
+    pub(super) fn remove_completed(&mut self, ids: &[TransferId]) -> Bytes {
+        for id in ids {
+            let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
+            if matches!(stage, Some(Stage::Posting | Stage::Voiding)) {
+                self.cross_shard_transfers.remove(*id);
+                let result = PackedResult { timestamp: self.shard.book().clock(), status: 0 };
+                self.settled.push((Milestone::End, *id, result));
+            }
+        }
+        Bytes::new()
+    }
+}
+
+/// The targets' decisions on single-record payments: the events for the book, their callers, and the indexes
+/// of their results.
+#[derive(Default)]
+struct SentDecisions {
+    events: Vec<Transfer>,
+    callers: Vec<u32>,
+    indexes: Vec<usize>,
+}
+
+impl SentDecisions {
+    fn add(&mut self, index: usize, caller: u32, event: Transfer) {
+        self.events.push(event);
+        self.callers.push(caller);
+        self.indexes.push(index);
+    }
+}
+
+fn settle(decision: &LegDecision, status: Status) -> Transfer {
+    let posts = status == Status::Created;
+    Transfer {
+        id: step_id(decision.id, Step::Settle),
+        pending_id: decision.id,
+        amount: if posts { decision.amount } else { Amount::ZERO },
+        flags: if posts {
+            TransferFlags::POST_PENDING_TRANSFER
+        } else {
+            TransferFlags::VOID_PENDING_TRANSFER
+        },
+        ..Transfer::default()
+    }
+}
