@@ -37,7 +37,7 @@ pub struct PackedCommand {
     pub body: Bytes,
 }
 
-fn padded(bytes: usize) -> usize {
+fn padded_len(bytes: usize) -> usize {
     bytes.next_multiple_of(HEADER_BYTES)
 }
 
@@ -60,7 +60,7 @@ impl Packer {
     /// Returns whether a command with a body of this size still fits.
     pub fn fits(&self, body_bytes: usize) -> bool {
         usize::from(self.commands) < COMMANDS_MAX
-            && self.bytes.len() + HEADER_BYTES + padded(body_bytes) <= ENTRY_BATCH_BYTES_MAX
+            && self.bytes.len() + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
     /// Returns whether such a command still fits together with `others` commands that have no body.
@@ -78,7 +78,7 @@ impl Packer {
         self.bytes.put_u32_le(length);
         self.bytes.put_u64_le(0);
         self.bytes.put_slice(&command.body);
-        self.bytes.put_bytes(0, padded(command.body.len()) - command.body.len());
+        self.bytes.put_bytes(0, padded_len(command.body.len()) - command.body.len());
         self.commands += 1;
     }
 

@@ -10,20 +10,20 @@
 /// methods in full.
 macro_rules! service {
     ($service:ident {$(
-        $method:ident($asked:ident) -> $reply:ident:
-            |$gateway:ident, $message:ident, $call:ident| $told:expr $(, as $form:path)?;
+        $method:ident($request_type:ident) -> $reply:ident:
+            |$gateway:ident, $message:ident, $call:ident| $response:expr $(, as $form:path)?;
     )*} $($others:tt)*) => {
         #[tonic::async_trait]
         impl $service for Gateway {
             $(async fn $method(
                 &self,
-                request: Request<wire::$asked>,
+                request: Request<wire::$request_type>,
             ) -> Result<Response<wire::$reply>, Status> {
                 let ($gateway, $call) = (self, &Call::from_metadata(request.metadata()));
                 let $message = request.into_inner();
-                let told = $told.await.map_err(status)?;
-                $(let told = $form(&told);)?
-                Ok(Self::read_response(told, $call))
+                let response = $response.await.map_err(status)?;
+                $(let response = $form(&response);)?
+                Ok(Self::read_response(response, $call))
             })*
 
             $($others)*

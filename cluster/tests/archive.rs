@@ -108,7 +108,7 @@ async fn bootstrap(archive: &Path) -> TestCluster {
 }
 
 /// Restores a new cluster to the state of the original at a point in time.
-async fn restored(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
+async fn restore_cluster_at(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
     let restore = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
@@ -201,7 +201,7 @@ async fn point_in_time_restore_is_consistent() {
     assert!(future_error.contains("no later point in time can be restored"), "{future_error}");
 
     for restore_point in restore_points {
-        let restored_cluster = restored(backups.path(), &at(restore_point)).await;
+        let restored_cluster = restore_cluster_at(backups.path(), &at(restore_point)).await;
         check(&restored_cluster, restore_point, &calls).await;
     }
 }

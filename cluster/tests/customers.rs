@@ -46,7 +46,7 @@ fn field(customer: u64, field: DetailField, text: &str) -> (u64, CustomerDetails
     (customer, CustomerDetails::default().with(field, text))
 }
 
-fn named(customers: impl IntoIterator<Item = u64>) -> Vec<(u64, CustomerDetails)> {
+fn customers_with_names(customers: impl IntoIterator<Item = u64>) -> Vec<(u64, CustomerDetails)> {
     customers
         .into_iter()
         .map(|customer| field(customer, DetailField::Name, &format!("Wang {customer}")))
@@ -105,7 +105,7 @@ async fn init(cluster: &TestCluster, shards: u32) {
 async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     let mut cluster = TestCluster::bootstrap(1, None).await;
     let key = via(&cluster, 0, |file| {
-        file.change(named(1..=20)).unwrap();
+        file.change(customers_with_names(1..=20)).unwrap();
         explain(file, 1);
         explain(file, 2);
         key_of(file, 2)
@@ -117,7 +117,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     .await;
     cluster.stop(2).await;
     let lagging = via(&cluster, 0, |file| {
-        file.change(named(21..=40)).unwrap();
+        file.change(customers_with_names(21..=40)).unwrap();
         file.change(vec![field(1, DetailField::Address, "New Street")]).unwrap();
         file.erase(2).unwrap()
     });
@@ -175,7 +175,7 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
     init(&cluster, 2).await;
     cluster.client.upgrade(Some(5)).await.unwrap();
     let key = via(&cluster, 0, |file| {
-        file.change(named(1..=10)).unwrap();
+        file.change(customers_with_names(1..=10)).unwrap();
         explain(file, 1);
         explain(file, 2);
         key_of(file, 2)
@@ -186,7 +186,10 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
     cluster.stop(2).await;
     via(&cluster, 0, |file| file.erase(2).unwrap()).await;
     let local = CustomerStore::new(cluster.configs[2].data.join("customers"), 3);
-    assert!(matches!(local.execute(CustomerRequest::Change(named([11]))), Ok(CustomerReply::Done { .. })));
+    assert!(matches!(
+        local.execute(CustomerRequest::Change(customers_with_names([11]))),
+        Ok(CustomerReply::Done { .. })
+    ));
     cluster.releases[2] = Release::CURRENT;
     cluster.start(2).await;
     wait_until("the upgrade is accepted", async || cluster.client.upgrade(None).await.is_ok()).await;
@@ -226,7 +229,9 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     })
     .await;
     init(&primary, 1).await;
-    let key = via(&primary, 0, |file| file.change(named(1..=3)).map(|_| key_of(file, 2)).unwrap()).await;
+    let key =
+        via(&primary, 0, |file| file.change(customers_with_names(1..=3)).map(|_| key_of(file, 2)).unwrap())
+            .await;
     backup::take(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
     let nanoseconds =
         u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap();
@@ -235,7 +240,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
             .unwrap();
     })
     .await;
-    let rejected = via(&north, 0, |file| file.change(named([9]))).await;
+    let rejected = via(&north, 0, |file| file.change(customers_with_names([9]))).await;
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
     wait_until("the standby has the key", async || north.configs.iter().all(|config| has_key(config, &key)))
         .await;
@@ -248,7 +253,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     let backup_dirs = dirs.clone();
     via(&primary, 0, move |file| {
         file.erase(2).unwrap();
-        file.change(named([4])).unwrap();
+        file.change(customers_with_names([4])).unwrap();
         assert_eq!(back_up(file, &backup_dirs, 30).unwrap().customers, 3);
     })
     .await;
@@ -256,7 +261,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     wait_until("the standby takes over", async || north.client.status().await.unwrap().takeover.is_some())
         .await;
     wait_until("the last key arrives", async || via(&north, 0, known).await == [1, 3, 4]).await;
-    via(&north, 0, |file| file.change(named([9])).unwrap()).await;
+    via(&north, 0, |file| file.change(customers_with_names([9])).unwrap()).await;
     wait_until("the key is destroyed on the standby and in the archive", async || {
         !north.configs.iter().any(|config| has_key(config, &key)) && !contains(&archive, &key)
     })

@@ -271,7 +271,7 @@ fn is_descendant(module: &str, ancestor: &str) -> bool {
 }
 
 /// Returns the imports whose importer and owner satisfy a predicate.
-fn filtered(imports: &Imports, keep: &dyn Fn(&str, &str) -> bool) -> Imports {
+fn filter_imports(imports: &Imports, keep: &dyn Fn(&str, &str) -> bool) -> Imports {
     let mut imports = imports.clone();
     for (importer, imported) in &mut imports {
         imported.retain(|owner, _| keep(importer, owner));
@@ -294,7 +294,7 @@ fn reachable<'a>(imports: &'a Imports, from: &'a str, below: &str) -> BTreeSet<&
 
 /// Describes the cycles between files, except those that stay within one module and its descendants.
 fn file_cycles(imports: &Imports) -> Vec<String> {
-    let mut found = cycles(&filtered(imports, &|importer, owner| !is_descendant(importer, owner)));
+    let mut found = cycles(&filter_imports(imports, &|importer, owner| !is_descendant(importer, owner)));
     // The remaining cycles contain an import from an ancestor. They count if they leave that ancestor's subtree.
     let upward = imports
         .iter()
@@ -307,7 +307,7 @@ fn file_cycles(imports: &Imports) -> Vec<String> {
             |module: &&str| imports.get(*module).is_some_and(|to| to.keys().any(|to| is_inside(to)));
         for other in outside.into_iter().filter(reenters) {
             if reachable(imports, other, parent).contains(parent.as_str()) {
-                let imports = filtered(imports, &|_, owner| !is_descendant(parent, owner));
+                let imports = filter_imports(imports, &|_, owner| !is_descendant(parent, owner));
                 let (there, back) = (path(&imports, parent, other), path(&imports, other, parent));
                 found.push(format!("import cycle {:?}, then {:?}", there.unwrap(), back.unwrap()));
             }

@@ -176,7 +176,7 @@ fn drop_caches(directory: &Path) {
     }
 }
 
-fn timed<T>(times: usize, mut before: impl FnMut(), mut work: impl FnMut(usize) -> T) -> Vec<Duration> {
+fn time_runs<T>(times: usize, mut before: impl FnMut(), mut work: impl FnMut(usize) -> T) -> Vec<Duration> {
     (0..times)
         .map(|iteration| {
             before();
@@ -200,14 +200,15 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
     ] {
         let (period, direction) = (Period::All, Direction::NewestFirst);
         let statement = StatementQuery { account_id, period, direction, after: None, limit };
-        let page = timed(101, || (), |_| ledger.statement(&statement).expect("a page"));
+        let page = time_runs(101, || (), |_| ledger.statement(&statement).expect("a page"));
         record(name, percentiles(page), target);
     }
     let mut rng = Rng(5);
     let sample: Vec<Transfer> = (0..400).map(|_| transfer(rng.next() % config.transfers, config)).collect();
-    let found = timed(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"));
+    let found =
+        time_runs(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"));
     record("one transfer by id, warm", percentiles(found), "");
-    let found = timed(
+    let found = time_runs(
         sample.len(),
         || drop_caches(dir),
         |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"),
@@ -222,7 +223,7 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
         let found = ledger.search_transfers(&search).expect("found");
         assert_eq!(found.transfers.len(), 1, "each reference matches exactly one transfer");
     };
-    record("one transfer by reference, warm", percentiles(timed(sample.len(), || (), by_reference)), "");
+    record("one transfer by reference, warm", percentiles(time_runs(sample.len(), || (), by_reference)), "");
     let start = Instant::now();
     let audit = ledger.audit().expect("audited");
     assert!(audit.faults.is_empty(), "{:?}", audit.faults);

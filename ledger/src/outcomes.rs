@@ -18,13 +18,13 @@ pub struct Rejected {
 /// An event status, which indicates whether the requested object exists.
 pub trait Status: Copy {
     /// Returns the status name.
-    fn told(self) -> &'static str;
+    fn status_name(self) -> &'static str;
 }
 
 macro_rules! statuses {
     ($($name:ty),*) => {
         $(impl Status for $name {
-            fn told(self) -> &'static str {
+            fn status_name(self) -> &'static str {
                 self.name()
             }
         })*
@@ -53,7 +53,7 @@ pub trait AllCreated: Sized {
 
 impl<S: Status> AllCreated for Vec<Outcome<S>> {
     fn all_created(self) -> Result<Self, Rejected> {
-        let names = self.iter().map(|outcome| outcome.status.told()).enumerate();
+        let names = self.iter().map(|outcome| outcome.status.status_name()).enumerate();
         let rejected: Vec<_> = names.filter(|(_, name)| !["created", "exists"].contains(name)).collect();
         if rejected.is_empty() { Ok(self) } else { Err(Rejected { events: self.len(), refused: rejected }) }
     }

@@ -86,7 +86,7 @@ fn reopened_ledger_has_the_same_state() {
 }
 
 /// Reopens the ledger and returns the number of replayed log entries.
-fn replayed(directory: &Path, checkpoint_bytes: u64) -> u64 {
+fn replayed_entry_count(directory: &Path, checkpoint_bytes: u64) -> u64 {
     Ledger::open_with(directory, &options(checkpoint_bytes)).unwrap().recovery().replayed_entries
 }
 
@@ -99,9 +99,13 @@ fn clean_close_leaves_little_to_replay() {
     fill(&ledger, 1..20_000).unwrap();
     let digest = ledger.digest().unwrap();
     drop(ledger);
-    assert!(replayed(directory.path(), 32 << 20) > 0);
-    assert!(replayed(directory.path(), 16 << 20) > 0, "a log this small is left for replay");
-    assert_eq!(replayed(directory.path(), 16 << 20), 0, "closing writes a checkpoint even after only reads");
+    assert!(replayed_entry_count(directory.path(), 32 << 20) > 0);
+    assert!(replayed_entry_count(directory.path(), 16 << 20) > 0, "a log this small is left for replay");
+    assert_eq!(
+        replayed_entry_count(directory.path(), 16 << 20),
+        0,
+        "closing writes a checkpoint even after only reads"
+    );
     assert_eq!(Ledger::open(directory.path()).unwrap().digest().unwrap(), digest);
 }
 
@@ -135,14 +139,14 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
     };
     ledger.loans(&LoanCommand::Orders((1..=200).map(lend).collect())).unwrap();
     drop(ledger);
-    assert!(replayed(directory.path(), CHECKPOINT_BYTES) > 0);
+    assert!(replayed_entry_count(directory.path(), CHECKPOINT_BYTES) > 0);
 
     let ledger = Ledger::open_with(directory.path(), &options(CHECKPOINT_BYTES)).unwrap();
     for day in 20_000..20_010 {
         ledger.loans(&LoanCommand::DayEnd { through: BusinessDate::new(day), loans_max: 0 }).unwrap();
     }
     drop(ledger);
-    assert_eq!(replayed(directory.path(), CHECKPOINT_BYTES), 0);
+    assert_eq!(replayed_entry_count(directory.path(), CHECKPOINT_BYTES), 0);
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn transfers(count: u128) -> Vec<Transfer> {
     (1..=count).flat_map(events_for).collect()
 }
 
-fn exported(ledger: &Ledger, request: ExportRequest) -> Vec<ExportLine> {
+fn export_lines(ledger: &Ledger, request: ExportRequest) -> Vec<ExportLine> {
     ledger.export(request).unwrap().map(Result::unwrap).collect()
 }
 
@@ -68,7 +68,7 @@ fn check(ledger: &Ledger, count: u128) {
         let outcomes = ledger.create_transfers(events).unwrap();
         assert!(outcomes.iter().all(|outcome| outcome.status.name() == "created"));
     }
-    let all = exported(ledger, ExportRequest::default());
+    let all = export_lines(ledger, ExportRequest::default());
     assert_eq!(all.len(), events.len());
     assert!(all.iter().zip(&events).zip(0..).all(|((line, event), number)| {
         line.record.id == event.id && line.number.get() == number && line.value_on == line.booked_on
@@ -76,7 +76,7 @@ fn check(ledger: &Ledger, count: u128) {
     let audit = ledger.audit().unwrap();
     for (number, totals) in &audit.ledgers {
         let ledgers = vec![LedgerCode::new(*number)];
-        let lines = exported(ledger, ExportRequest { ledgers, ..ExportRequest::default() });
+        let lines = export_lines(ledger, ExportRequest { ledgers, ..ExportRequest::default() });
         let posting_kinds = [RecordKind::Posted, RecordKind::PostPending];
         let posted = lines.iter().filter(|line| posting_kinds.contains(&RecordKind::of(&line.record)));
         assert_eq!(
@@ -85,17 +85,20 @@ fn check(ledger: &Ledger, count: u128) {
         );
     }
     let accounts = vec![AccountId::new(2)];
-    let touching = exported(ledger, ExportRequest { accounts, ..ExportRequest::default() });
+    let touching = export_lines(ledger, ExportRequest { accounts, ..ExportRequest::default() });
     let expected = all.iter().filter(|line| line.record.credit_account_id == AccountId::new(2));
     assert!(touching.iter().eq(expected));
     for (first, last) in [(0, 0), (5, 5), (100, 70_000), (all.len() - 3, all.len() - 1)] {
         let (Some(min), Some(max)) = (all.get(first), all.get(last)) else { continue };
         let period = Period::Stamps { min: min.record.timestamp, max: max.record.timestamp };
-        assert_eq!(exported(ledger, ExportRequest { period, ..ExportRequest::default() }), all[first..=last]);
+        assert_eq!(
+            export_lines(ledger, ExportRequest { period, ..ExportRequest::default() }),
+            all[first..=last]
+        );
     }
     let day = all[0].booked_on;
     let period = Period::Booked { first: day, last: all[all.len() - 1].booked_on };
-    assert_eq!(exported(ledger, ExportRequest { period, ..ExportRequest::default() }), all);
+    assert_eq!(export_lines(ledger, ExportRequest { period, ..ExportRequest::default() }), all);
 }
 
 #[test]

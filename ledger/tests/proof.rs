@@ -73,7 +73,7 @@ fn sealed_and_tail_records_have_valid_proofs() {
     assert_eq!(last.ledgers[&156].debits_posted.get(), Some((1..=140_000u128).sum()));
     let sizes = heads.iter().map(|head| head.head.size);
     assert!(sizes.eq([0, 100, 70_000, 131_072, 140_000]));
-    let ledger = reopened(ledger, &disk);
+    let ledger = reopen_ledger(ledger, &disk);
     for head in &heads[1..] {
         for id in [1, 50, 100, 65_536, 65_537, 70_000, 131_072, 140_000] {
             if id <= u128::from(head.head.size) {
@@ -95,7 +95,7 @@ fn sealed_and_tail_records_have_valid_proofs() {
     assert_eq!(audit.faults, Vec::<String>::new());
 }
 
-fn reopened(ledger: Ledger, disk: &MemoryDisk) -> Ledger {
+fn reopen_ledger(ledger: Ledger, disk: &MemoryDisk) -> Ledger {
     let identity = ledger.history_head(Content::Totals).unwrap().identity;
     drop(ledger);
     let ledger = open(disk);

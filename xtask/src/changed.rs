@@ -50,7 +50,7 @@ impl Package {
 }
 
 /// Returns the directories of the packages to test when these files have changed.
-fn affected<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
+fn affected_packages<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
     if files.iter().any(|file| GLOBAL_FILES.contains(file)) {
         return packages.iter().map(|package| &*package.directory).collect();
     }
@@ -117,7 +117,7 @@ pub(crate) fn packages(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode
         Package::parse(Path::new(manifest).parent()?, &text)
     };
     let packages: Vec<Package> = manifests.lines().filter_map(read).collect();
-    let affected = affected(&packages, &files);
+    let affected = affected_packages(&packages, &files);
     let names: Vec<&str> = packages
         .iter()
         .filter(|package| affected.contains(&*package.directory))
@@ -146,7 +146,7 @@ mod tests {
         .into_iter()
         .flatten()
         .collect();
-        affected(&packages, files).iter().map(|directory| directory.display().to_string()).collect()
+        affected_packages(&packages, files).iter().map(|directory| directory.display().to_string()).collect()
     }
 
     #[test]

@@ -29,7 +29,7 @@ fn bank(scope: &Scope) -> (Access, Principal) {
     (access, teller(999))
 }
 
-fn touched(record: &Record) -> EventAttributes {
+fn attributes_of(record: &Record) -> EventAttributes {
     let (ledger, amount) = (record[112..116].try_into(), record[48..64].try_into());
     EventAttributes {
         ledger: u32::from_le_bytes(ledger.expect("four bytes")),
@@ -41,7 +41,12 @@ fn touched(record: &Record) -> EventAttributes {
 
 fn authorize(access: &Access, principal: &Principal, records: &[Record]) -> bool {
     access
-        .admit(Some(principal), ApprovalRole::Maker, Operation::CreateTransfers, records.iter().map(touched))
+        .admit(
+            Some(principal),
+            ApprovalRole::Maker,
+            Operation::CreateTransfers,
+            records.iter().map(attributes_of),
+        )
         .is_ok()
 }
 

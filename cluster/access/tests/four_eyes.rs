@@ -29,7 +29,7 @@ fn change(access: &mut Access, change: AccessChange) -> Result<(), String> {
 }
 
 /// Returns a cluster with enforced grants for two security officers, a teller and two loan officers.
-fn enforced() -> Access {
+fn with_enforced_grants() -> Access {
     let mut access = Access::default();
     assert_eq!(access.mode(), Mode::Open);
     let roles = [
@@ -83,7 +83,7 @@ fn enforcement_requires_two_security_officers() {
 
 #[test]
 fn enforced_grants_need_approval_and_keep_two_officers() {
-    let mut access = enforced();
+    let mut access = with_enforced_grants();
     let request = grant("clerk-2", Role::Teller, Scope::default());
     let unapproved = change(&mut access, order(request.clone(), "sun", 3, None));
     assert!(unapproved.unwrap_err().contains("second security officer"));
@@ -159,7 +159,7 @@ fn alias_cannot_approve_own_proposal() {
 
 #[test]
 fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
-    let mut access = enforced();
+    let mut access = with_enforced_grants();
     let proposal = propose(&mut access, Operation::WriteOff, "loan 17", "li", 10);
     let repeated = propose(&mut access, Operation::WriteOff, "loan 17", "li", 11);
     assert_eq!(

@@ -10,7 +10,7 @@ use fen_access::{Access, AccessChange, ApprovalPolicy, Operation, Principal, Rej
 /// (`ops/fen/tests/rights.rs`).
 const TABLE: &str = include_str!("rights.txt");
 
-fn granted(role: Role) -> (Access, Principal) {
+fn access_with_role(role: Role) -> (Access, Principal) {
     let (mut access, principal): (_, Principal) = (Access::default(), "clerk-1".parse().unwrap());
     let order =
         AccessCommand::Grant { principal: principal.clone(), role, scope: Scope::default(), person: None };
@@ -28,7 +28,7 @@ fn every_operation_as_every_role() {
         let line = line.unwrap_or_else(|| panic!("{} has no line", operation.name()));
         assert_eq!(Operation::from_name(line[0]), Some(*operation));
         for (cell, role) in line[1..].iter().zip(Role::ALL) {
-            let (access, principal) = granted(role);
+            let (access, principal) = access_with_role(role);
             let decision = access.authorize(Some(&principal), *operation);
             assert_eq!(decision.is_ok(), *cell != ".", "{} as {role}", operation.name());
             let needs_approval = operation.second() == ApprovalPolicy::Always;
@@ -43,7 +43,7 @@ fn every_operation_as_every_role() {
 
 #[test]
 fn anonymous_callers_and_nodes_get_only_cluster_status_and_helpful_errors() {
-    let (access, _) = granted(Role::Teller);
+    let (access, _) = access_with_role(Role::Teller);
     let node: Principal = "node/3".parse().unwrap();
     for operation in Operation::ALL {
         if operation.permission() == Permission::Anyone {

@@ -26,8 +26,8 @@ const WIRE_RESULT_BYTES: usize = 24;
 /// Encodes a reply.
 pub fn pack(reply: &Reply) -> Bytes {
     match reply {
-        Reply::Accounts(outcomes) => packed(outcomes, CreateAccountStatus::number),
-        Reply::Transfers(outcomes) => packed(outcomes, CreateTransferStatus::number),
+        Reply::Accounts(outcomes) => pack_outcomes(outcomes, CreateAccountStatus::number),
+        Reply::Transfers(outcomes) => pack_outcomes(outcomes, CreateTransferStatus::number),
         Reply::Receipts(receipts) => {
             encoded(&wire::Receipts { receipts: receipts.iter().map(receipt_message).collect() })
         }
@@ -53,7 +53,7 @@ fn encoded(message: &impl Message) -> Bytes {
     Bytes::from(message.encode_to_vec())
 }
 
-fn packed<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) -> Bytes {
+fn pack_outcomes<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) -> Bytes {
     let mut packed = BytesMut::with_capacity(outcomes.len() * RESULT_BYTES);
     for outcome in outcomes {
         let result = PackedResult { timestamp: outcome.timestamp, status: number(outcome.status) };

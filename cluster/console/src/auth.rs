@@ -151,7 +151,8 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
         }
         Ok(User { principal: who, permissions: may, books, customers, cluster }) => {
             let (host, seen) = (site.host.clone(), site.recent_customers.clone());
-            let (sums, told, done_forms) = (site.sums.clone(), site.lookups.clone(), site.done_forms.clone());
+            let (sums, lookups, done_forms) =
+                (site.sums.clone(), site.lookups.clone(), site.done_forms.clone());
             let session = Session {
                 principal: who,
                 books,
@@ -159,7 +160,7 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
                 cluster,
                 host,
                 sums,
-                lookups: told,
+                lookups,
                 recent_customers: seen,
                 done_forms,
                 permissions: may,

@@ -88,7 +88,7 @@ pub(crate) fn languages(current: &MessageCatalog) -> Markup {
 pub(crate) fn form(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) {
-            (hidden(session))
+            (hidden_fields(session))
             (body)
         }
     }
@@ -98,13 +98,13 @@ pub(crate) fn form(session: &Session, action: &str, body: &Markup) -> Markup {
 pub(crate) fn form_with_files(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) enctype="multipart/form-data" {
-            (hidden(session))
+            (hidden_fields(session))
             (body)
         }
     }
 }
 
-fn hidden(session: &Session) -> Markup {
+fn hidden_fields(session: &Session) -> Markup {
     html! {
         input type="hidden" name="form" value=(session.token());
         input type="hidden" name="id" value=(Uuid::now_v7());

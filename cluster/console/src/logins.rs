@@ -98,7 +98,7 @@ impl Login {
     }
 }
 
-fn locked(store: &Mutex<StoredLogins>) -> std::sync::MutexGuard<'_, StoredLogins> {
+fn lock_store(store: &Mutex<StoredLogins>) -> std::sync::MutexGuard<'_, StoredLogins> {
     store.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -113,21 +113,21 @@ impl Logins {
     /// certificate.
     pub fn link_with_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
         let holder = Holder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
-        format!("/console/login/{}", locked(&self.links).add(holder, LINK_LIFETIME))
+        format!("/console/login/{}", lock_store(&self.links).add(holder, LINK_LIFETIME))
     }
 
     /// Returns the holder of a link, if the link is still valid.
     pub(crate) fn holder_of_link(&self, secret: &str) -> Option<Holder> {
-        locked(&self.links).lookup(&hash(secret))?.holder()
+        lock_store(&self.links).lookup(&hash(secret))?.holder()
     }
 
     /// Redeems a link. Returns the browser's session secret and the login to replicate to other nodes.
     pub(crate) fn redeem(&self, secret: &str) -> Option<(String, Login)> {
-        let mut links = locked(&self.links);
+        let mut links = lock_store(&self.links);
         let link = hash(secret);
         let holder = links.lookup(&link)?.holder()?;
         links.0.remove(&link);
-        let mut logins = locked(&self.logins);
+        let mut logins = lock_store(&self.logins);
         let session_secret = logins.add(holder, LOGIN_LIFETIME);
         let login = logins.lookup(&hash(&session_secret))?;
         Some((session_secret, login))
@@ -135,7 +135,7 @@ impl Logins {
 
     /// Returns the state of the login with this session secret.
     pub(crate) fn state_of(&self, session_secret: &str) -> LoginState {
-        match locked(&self.logins).lookup(&hash(session_secret)) {
+        match lock_store(&self.logins).lookup(&hash(session_secret)) {
             Some(login) => login.holder().map_or(LoginState::Ended, LoginState::Active),
             None => LoginState::Unknown,
         }
@@ -143,7 +143,7 @@ impl Logins {
 
     /// Logs out, and returns the update to replicate to other nodes.
     pub(crate) fn end(&self, session_secret: &str) -> Option<Login> {
-        let (mut logins, hash) = (locked(&self.logins), hash(session_secret));
+        let (mut logins, hash) = (lock_store(&self.logins), hash(session_secret));
         let (holder, _) = logins.0.get_mut(&hash)?;
         *holder = None;
         logins.lookup(&hash)
@@ -156,17 +156,17 @@ impl Logins {
 
     /// Records that no node knows this login.
     pub(crate) fn mark_unknown(&self, session_secret: &str) {
-        locked(&self.logins).insert(hash(session_secret), None, UNKNOWN_CACHE_TTL);
+        lock_store(&self.logins).insert(hash(session_secret), None, UNKNOWN_CACHE_TTL);
     }
 
     /// Returns the local state of a login, for another node.
     pub fn lookup(&self, hash: &str) -> Option<Login> {
-        locked(&self.logins).lookup(hash)
+        lock_store(&self.logins).lookup(hash)
     }
 
     /// Applies a login replicated from another node. A login that has ended stays ended.
     pub fn apply_replicated(&self, login: &Login) {
-        let mut logins = locked(&self.logins);
+        let mut logins = lock_store(&self.logins);
         let has_ended = logins.lookup(&login.hash).is_some_and(|known| known.who.is_none());
         if !has_ended || login.who.is_none() {
             let lifetime = Duration::from_secs(login.seconds).min(LOGIN_LIFETIME);

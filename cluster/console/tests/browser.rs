@@ -78,7 +78,7 @@ impl Browser {
     /// Posts a form with exactly these fields, without following redirects.
     pub async fn post(&mut self, path: &str, fields: &[(&str, &str)]) -> Page {
         let fields: Vec<String> =
-            fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
+            fields.iter().map(|(name, value)| format!("{name}={}", escape_text(value))).collect();
         let request = Request::post(path).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         self.send(request, fields.join("&")).await
     }
@@ -151,7 +151,7 @@ impl Page {
     }
 }
 
-fn escaped(text: &str) -> String {
+fn escape_text(text: &str) -> String {
     let escape = |byte: u8| {
         if byte.is_ascii_alphanumeric() { char::from(byte).to_string() } else { format!("%{byte:02X}") }
     };

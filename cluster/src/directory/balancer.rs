@@ -184,7 +184,7 @@ mod tests {
         let mut old = Directory::default();
         old.apply_change(DirectoryChange::Found { nodes: nodes(4), shards: 1, replicas: 0 }).unwrap();
         old.apply_change(DirectoryChange::Move { group: 1, from: 1, to: 4 }).unwrap();
-        old.apply_change(DirectoryChange::Behave { version: new.behaviour }).unwrap();
+        old.apply_change(DirectoryChange::RaiseBehaviour { version: new.behaviour }).unwrap();
         assert_eq!(old.balancer, BalancerState::default());
     }
 

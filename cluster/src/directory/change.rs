@@ -85,7 +85,8 @@ pub enum DirectoryChange {
         at: u64,
     },
     /// Records that all replicas of the new shard are in place.
-    Whole {
+    #[serde(rename = "whole")]
+    ReplicasReady {
         /// The new shard.
         group: u32,
     },
@@ -142,19 +143,22 @@ pub enum DirectoryChange {
     /// Stores a product for all current and future shards.
     PutProduct(ProductEntry),
     /// Records how many of the products a shard has registered in its catalog.
-    Shelved {
+    #[serde(rename = "shelved")]
+    ProductsRegistered {
         /// The shard.
         group: u32,
         /// The number of products, counted from the first.
         count: usize,
     },
     /// Raises the cluster's behaviour version to at least this one.
-    Behave {
+    #[serde(rename = "behave")]
+    RaiseBehaviour {
         /// See [`fen_net::Release`].
         version: u16,
     },
     /// Records that a shard has reached this behaviour version.
-    Behaves {
+    #[serde(rename = "behaves")]
+    BehaviourReached {
         /// The shard.
         group: u32,
         /// The version.
@@ -238,7 +242,7 @@ impl Directory {
                 }
                 Ok(())
             }
-            DirectoryChange::Whole { group } => {
+            DirectoryChange::ReplicasReady { group } => {
                 if let Some(shard_split) = self.shard_split_of(group) {
                     shard_split.is_whole = true;
                 }
@@ -265,13 +269,13 @@ impl Directory {
                 Ok(())
             }
             DirectoryChange::PutProduct(product) => self.put_product(product),
-            DirectoryChange::Shelved { group, count } => {
+            DirectoryChange::ProductsRegistered { group, count } => {
                 let product_count = self.products.len();
                 let shard = self.shard_mut(group)?;
                 shard.shelved = shard.shelved.max(count.min(product_count));
                 Ok(())
             }
-            DirectoryChange::Behave { version } => {
+            DirectoryChange::RaiseBehaviour { version } => {
                 let nets_clearing = |version| fen_book::Behaviour::new(version).reads_consistent_cuts();
                 if nets_clearing(version) && !nets_clearing(self.behaviour) {
                     self.gross_clearing_through = self.closed_through;
@@ -279,7 +283,7 @@ impl Directory {
                 self.behaviour = self.behaviour.max(version);
                 Ok(())
             }
-            DirectoryChange::Behaves { group, version } => {
+            DirectoryChange::BehaviourReached { group, version } => {
                 let shard = self.shard_mut(group)?;
                 shard.behaviour = shard.behaviour.max(version);
                 Ok(())
@@ -338,9 +342,9 @@ impl DirectoryChange {
     pub(super) fn is_followed(&self) -> bool {
         match self {
             Self::PutProduct(_)
-            | Self::Shelved { .. }
-            | Self::Behave { .. }
-            | Self::Behaves { .. }
+            | Self::ProductsRegistered { .. }
+            | Self::RaiseBehaviour { .. }
+            | Self::BehaviourReached { .. }
             | Self::Granted { .. }
             | Self::CloseDay { .. }
             | Self::AddShard { .. }
@@ -354,7 +358,7 @@ impl DirectoryChange {
             | Self::Replace { .. }
             | Self::Move { .. }
             | Self::SplitReleased { .. }
-            | Self::Whole { .. }
+            | Self::ReplicasReady { .. }
             | Self::Open { .. }
             | Self::SplitDone { .. }
             | Self::MembersLeft { .. }
@@ -376,7 +380,7 @@ mod tests {
         NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) }
     }
 
-    fn initialised(nodes: u64) -> Directory {
+    fn initialised_directory(nodes: u64) -> Directory {
         let mut directory = Directory::default();
         let port = |node: u64| u16::try_from(node * 10).unwrap();
         let nodes = (1..=nodes).map(|node| (node, entry(port(node)))).collect();
@@ -411,7 +415,7 @@ mod tests {
 
     #[test]
     fn cluster_grows_and_changes_are_idempotent() {
-        let mut directory = initialised(1);
+        let mut directory = initialised_directory(1);
         for (node, port) in [(2, 20), (3, 30), (4, 40)] {
             let join = DirectoryChange::Join { node, entry: entry(port) };
             directory.apply_change(join.clone()).unwrap();
@@ -447,7 +451,7 @@ mod tests {
 
     #[test]
     fn lost_node_is_replaced_and_its_id_is_never_reused() {
-        let mut directory = initialised(3);
+        let mut directory = initialised_directory(3);
         let replace = DirectoryChange::Replace { lost: 2, node: 4, entry: entry(20) };
         directory.apply_change(replace.clone()).unwrap();
         directory.apply_change(replace.clone()).unwrap();
@@ -468,7 +472,7 @@ mod tests {
 
     #[test]
     fn split_takes_half_the_slots_or_aborts_if_only_copy_is_lost() {
-        let mut directory = initialised(4);
+        let mut directory = initialised_directory(4);
         let add = |group| DirectoryChange::AddShard { group, nodes: vec![3, 4], from: 0 };
         directory.apply_change(add(3)).unwrap();
         directory.apply_change(add(4)).unwrap();
@@ -492,7 +496,7 @@ mod tests {
         assert!(aborted.clone().apply_change(add(3)).unwrap_err().contains("the next shard is 4"));
         // Once the other replicas have the copy, that node is replaced like any other.
         directory.apply_change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
-        directory.apply_change(DirectoryChange::Whole { group: 3 }).unwrap();
+        directory.apply_change(DirectoryChange::ReplicasReady { group: 3 }).unwrap();
         directory.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
 
         for _attempt in 0..2 {
@@ -510,7 +514,7 @@ mod tests {
 
     #[test]
     fn products_are_ordered_and_cannot_change_currency() {
-        let mut directory = initialised(1);
+        let mut directory = initialised_directory(1);
         let product = |ledger, command: &str| {
             DirectoryChange::PutProduct(ProductEntry { id: "7".into(), ledger, command: command.into() })
         };
@@ -519,7 +523,7 @@ mod tests {
         }
         assert_eq!(directory.products.len(), 3, "the current version is not stored again");
         assert_eq!(directory.apply_change(product(840, "cc")), Err("ledger_must_not_change".into()));
-        directory.apply_change(DirectoryChange::Shelved { group: 1, count: 99 }).unwrap();
+        directory.apply_change(DirectoryChange::ProductsRegistered { group: 1, count: 99 }).unwrap();
         assert_eq!(directory.shards[0].shelved, 3);
     }
 }

@@ -25,7 +25,7 @@ impl DirectoryChange {
             | Self::AddShard { .. }
             | Self::SplitReleased { .. }
             | Self::Split { .. }
-            | Self::Whole { .. }
+            | Self::ReplicasReady { .. }
             | Self::Open { .. }
             | Self::SplitDone { .. }
             | Self::MembersLeft { .. }
@@ -34,8 +34,8 @@ impl DirectoryChange {
             | Self::Readdress { .. }
             | Self::Identify { .. }
             | Self::CommandFailed { .. } => Operation::ChangeMembers,
-            Self::PutProduct(_) | Self::Shelved { .. } => Operation::PutProduct,
-            Self::Behave { .. } | Self::Behaves { .. } => Operation::Upgrade,
+            Self::PutProduct(_) | Self::ProductsRegistered { .. } => Operation::PutProduct,
+            Self::RaiseBehaviour { .. } | Self::BehaviourReached { .. } => Operation::Upgrade,
             Self::CloseDay { .. } => Operation::CloseDay,
             Self::Access(_) | Self::Granted { .. } => Operation::Grant,
             Self::Site(_) => Operation::SwitchSites,
@@ -44,7 +44,7 @@ impl DirectoryChange {
     }
 
     /// Returns the attributes of the change that are checked against a grant's scope.
-    fn touched(&self) -> Option<EventAttributes> {
+    fn scope_attributes(&self) -> Option<EventAttributes> {
         let Self::PutProduct(product) = self else { return None };
         let product_id = product.id.parse().unwrap_or(0);
         Some(EventAttributes { ledger: product.ledger, product: product_id, ..EventAttributes::default() })
@@ -61,7 +61,7 @@ pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a I
 impl Directory {
     /// Checks that the given callers are authorised to make a change.
     pub(super) fn authorise(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
-        self.authorise_callers(by, change.operation(), change.touched()).map_err(|rejection| {
+        self.authorise_callers(by, change.operation(), change.scope_attributes()).map_err(|rejection| {
             let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
             fen_access::denial::encode(&rejection.to_string(), needs_approval)
         })

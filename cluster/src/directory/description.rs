@@ -28,16 +28,16 @@ impl DirectoryChange {
             | Self::FoundAtVersion { .. }
             | Self::Split { .. }
             | Self::SplitReleased { .. }
-            | Self::Whole { .. }
+            | Self::ReplicasReady { .. }
             | Self::Open { .. }
             | Self::SplitDone { .. }
             | Self::MembersLeft { .. }
             | Self::Retire { .. }
             | Self::Identify { .. }
             | Self::PutProduct(_)
-            | Self::Shelved { .. }
-            | Self::Behave { .. }
-            | Self::Behaves { .. }
+            | Self::ProductsRegistered { .. }
+            | Self::RaiseBehaviour { .. }
+            | Self::BehaviourReached { .. }
             | Self::CloseDay { .. }
             | Self::Granted { .. }
             | Self::CommandFailed { .. }

@@ -160,7 +160,7 @@ mod tests {
             DirectoryChange::SplitDone { group: 3 },
             split(3, SplitChange::Release { parent: 2 }),
             split(4, SplitChange::Release { parent: 2 }),
-            DirectoryChange::Whole { group: 4 },
+            DirectoryChange::ReplicasReady { group: 4 },
             split(4, SplitChange::Copied { parent: 2, at: 70 }),
             DirectoryChange::Open { group: 4 },
             DirectoryChange::SplitDone { group: 4 },

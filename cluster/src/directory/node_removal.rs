@@ -104,7 +104,7 @@ mod tests {
         NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{}", port + 1) }
     }
 
-    fn bootstrapped(nodes: u64) -> Directory {
+    fn bootstrapped_directory(nodes: u64) -> Directory {
         let mut directory = Directory::default();
         let nodes = (1..=nodes).map(|node| (node, entry(node * 10))).collect();
         directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
@@ -113,7 +113,7 @@ mod tests {
 
     #[test]
     fn removed_node_hands_over_its_replicas_and_retires() {
-        let mut directory = bootstrapped(4);
+        let mut directory = bootstrapped_directory(4);
         let remove = DirectoryChange::Remove { node: 2 };
         directory.apply_change(remove.clone()).unwrap();
         directory.apply_change(remove.clone()).unwrap();
@@ -131,7 +131,7 @@ mod tests {
         // With three nodes there is no replacement, so two replicas remain.
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 2));
-        let mut last = bootstrapped(1);
+        let mut last = bootstrapped_directory(1);
         assert!(last.apply_change(DirectoryChange::Remove { node: 1 }).unwrap_err().contains("the last one"));
         assert!(
             last.apply_change(DirectoryChange::Remove { node: 7 })
@@ -142,7 +142,7 @@ mod tests {
 
     #[test]
     fn node_changes_address_and_keeps_its_first_data_directory() {
-        let mut directory = bootstrapped(3);
+        let mut directory = bootstrapped_directory(3);
         directory.apply_change(DirectoryChange::Readdress { node: 2, entry: entry(70) }).unwrap();
         assert_eq!(directory.nodes[&2], entry(70));
         let taken = directory.clone().apply_change(DirectoryChange::Readdress { node: 2, entry: entry(10) });

@@ -114,7 +114,7 @@ mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
 
-    fn bootstrapped() -> Directory {
+    fn bootstrapped_directory() -> Directory {
         let entry =
             |port: u64| NodeEntry { peer_address: format!("h:{port}"), client_address: format!("h:{port}1") };
         let nodes = (1..=3).map(|node| (node, entry(node))).collect();
@@ -136,7 +136,7 @@ mod tests {
 
     #[test]
     fn command_is_skipped_once_a_quorum_reports_the_same_failure() {
-        let mut directory = bootstrapped();
+        let mut directory = bootstrapped_directory();
         let mut report = |node, reason| {
             let failed = Box::new(failed(reason));
             directory.apply_change(DirectoryChange::CommandFailed { group: 2, node, failed }).unwrap();

@@ -84,7 +84,7 @@ mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
 
-    fn splitting() -> Directory {
+    fn directory_during_split() -> Directory {
         let entry =
             |node| NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") };
         let nodes = (1..=4).map(|node| (node, entry(node))).collect();
@@ -98,10 +98,10 @@ mod tests {
 
     #[test]
     fn split_is_either_cancelled_or_takes_effect() {
-        let mut cancelled = splitting();
+        let mut cancelled = directory_during_split();
         cancelled.change_split(2, SplitChange::Cancel).unwrap();
         assert!(cancelled.clone().change_split(2, SplitChange::Release { parent: 1 }).is_err());
-        for late in [DirectoryChange::Whole { group: 2 }, DirectoryChange::Open { group: 2 }] {
+        for late in [DirectoryChange::ReplicasReady { group: 2 }, DirectoryChange::Open { group: 2 }] {
             cancelled.apply_change(late).unwrap();
         }
         assert!(!cancelled.shard_split.as_ref().unwrap().is_whole);
@@ -109,8 +109,8 @@ mod tests {
         cancelled.change_split(2, SplitChange::Cancel).expect("a retry succeeds");
         assert_eq!((cancelled.groups().count(), cancelled.next_shard()), (1, 3));
 
-        let mut whole = splitting();
-        whole.apply_change(DirectoryChange::Whole { group: 2 }).unwrap();
+        let mut whole = directory_during_split();
+        whole.apply_change(DirectoryChange::ReplicasReady { group: 2 }).unwrap();
         for change in [SplitChange::Cancel, SplitChange::Restart { nodes: vec![1, 2, 3] }] {
             assert!(whole.clone().change_split(2, change).unwrap_err().contains("has taken effect"));
         }
@@ -120,7 +120,7 @@ mod tests {
     #[test]
     fn restarted_split_takes_the_next_number_unless_it_is_cancelled() {
         let restart = SplitChange::Restart { nodes: vec![1, 2, 3] };
-        let mut restarted = splitting();
+        let mut restarted = directory_during_split();
         restarted.change_split(2, restart.clone()).unwrap();
         let mut cancelled = restarted.clone();
         restarted.finish_split(2);

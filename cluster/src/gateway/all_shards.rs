@@ -28,7 +28,7 @@ impl Gateway {
         query: &ShardQuery,
         call: &Call,
     ) -> Result<Bytes, ServeError> {
-        if !call.allows_replica_reads && query.holds_up() {
+        if !call.allows_replica_reads && query.blocks_commands() {
             return self.context.router.read_from_follower(group, query, call.deadline).await;
         }
         if !call.allows_replica_reads {

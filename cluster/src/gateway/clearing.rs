@@ -40,7 +40,7 @@ fn not_compared(message: String) -> (u64, Vec<Finding>) {
     (0, vec![Finding::new(FindingCode::NotCompared, message)])
 }
 
-fn unbalanced(message: String) -> Finding {
+fn unbalanced_finding(message: String) -> Finding {
     Finding::new(FindingCode::ClearingUnbalanced, message)
 }
 
@@ -75,7 +75,15 @@ impl Gateway {
         let descriptions = self
             .describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call)
             .await;
-        (count, imbalances.into_iter().map(|(_, error)| error).chain(descriptions).map(unbalanced).collect())
+        (
+            count,
+            imbalances
+                .into_iter()
+                .map(|(_, error)| error)
+                .chain(descriptions)
+                .map(unbalanced_finding)
+                .collect(),
+        )
     }
 
     /// Takes a consistent cut while cross-shard steps are paused. Returns each shard's part and which of the
@@ -117,7 +125,7 @@ impl Gateway {
             let is_idle = current.iter().all(|(_, part)| part.under_way == 0);
             if is_idle && previous.as_ref() == Some(&current) {
                 let (count, imbalances) = reconcile(&current, &AppliedSteps::new());
-                return (count, imbalances.into_iter().map(|(_, error)| unbalanced(error)).collect());
+                return (count, imbalances.into_iter().map(|(_, error)| unbalanced_finding(error)).collect());
             }
             previous = Some(current);
             if round >= ROUNDS_MAX || Instant::now() + RETRY_DELAY >= call.deadline {

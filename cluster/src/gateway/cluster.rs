@@ -286,16 +286,16 @@ impl Gateway {
             DirectoryChange::Found { .. }
             | DirectoryChange::FoundAtVersion { .. }
             | DirectoryChange::SplitReleased { .. }
-            | DirectoryChange::Whole { .. }
+            | DirectoryChange::ReplicasReady { .. }
             | DirectoryChange::Open { .. }
             | DirectoryChange::SplitDone { .. }
             | DirectoryChange::MembersLeft { .. }
             | DirectoryChange::Retire { .. }
             | DirectoryChange::Identify { .. }
             | DirectoryChange::PutProduct(_)
-            | DirectoryChange::Shelved { .. }
-            | DirectoryChange::Behave { .. }
-            | DirectoryChange::Behaves { .. }
+            | DirectoryChange::ProductsRegistered { .. }
+            | DirectoryChange::RaiseBehaviour { .. }
+            | DirectoryChange::BehaviourReached { .. }
             | DirectoryChange::Granted { .. }
             | DirectoryChange::CommandFailed { .. }
             | DirectoryChange::Asked { .. }

@@ -63,7 +63,7 @@ impl JsonResponse for DayEnd {
     }
 }
 
-fn packed<R: IntoBytes + Immutable>(records: &[R]) -> Bytes {
+fn pack_records<R: IntoBytes + Immutable>(records: &[R]) -> Bytes {
     Bytes::copy_from_slice(records.as_bytes())
 }
 
@@ -108,28 +108,29 @@ impl Gateway {
         let op = command.op();
         Ok(match command {
             ExecCommand::CreateAccounts(events) => {
-                let (response, _) = self.submit_records(kind::CREATE_ACCOUNTS, packed(&events), call).await?;
+                let (response, _) =
+                    self.submit_records(kind::CREATE_ACCOUNTS, pack_records(&events), call).await?;
                 reply(op, &outcomes(&response, CreateAccountStatus::from_number)?)
             }
             ExecCommand::CreateTransfers(events) => {
                 let (response, _) =
-                    self.submit_records(kind::CREATE_TRANSFERS, packed(&events), call).await?;
+                    self.submit_records(kind::CREATE_TRANSFERS, pack_records(&events), call).await?;
                 reply(op, &outcomes(&response, CreateTransferStatus::from_number)?)
             }
             ExecCommand::CreateTransfersWithBalances(events) => {
-                let receipts = self.submit_with_receipts(packed(&events), call).await?.receipts;
+                let receipts = self.submit_with_receipts(pack_records(&events), call).await?.receipts;
                 reply(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
             }
             ExecCommand::OpenAccounts(events) => {
-                let openings = self.submit_openings(packed(&events), call).await?.openings;
+                let openings = self.submit_openings(pack_records(&events), call).await?.openings;
                 reply(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
             }
             ExecCommand::SetLimits(events) => {
-                let results = self.submit_limits(packed(&events), call).await?.results;
+                let results = self.submit_limits(pack_records(&events), call).await?.results;
                 reply(op, &require_decoded(results.iter().map(replies::limit).collect())?)
             }
             ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
-                let results = self.submit_chain_ends(packed(&events), call).await?.results;
+                let results = self.submit_chain_ends(pack_records(&events), call).await?.results;
                 reply(op, &require_decoded(results.iter().map(replies::chain).collect())?)
             }
             ExecCommand::PutProducts(products) => {

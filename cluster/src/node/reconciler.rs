@@ -261,7 +261,7 @@ impl Round<'_> {
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
         let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::BEHAVE, body });
         match self.call(GroupId(group), &request).await {
-            Ok(_done) => self.change(&DirectoryChange::Behaves { group, version }).await,
+            Ok(_done) => self.change(&DirectoryChange::BehaviourReached { group, version }).await,
             Err(error) => {
                 self.steps.push(format!("shard {group}: activating version {version}: {error}"));
             }
@@ -303,7 +303,11 @@ impl Round<'_> {
                         self.steps.push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
                         return;
                     }
-                    self.change(&DirectoryChange::Shelved { group: shard.group, count: index + 1 }).await;
+                    self.change(&DirectoryChange::ProductsRegistered {
+                        group: shard.group,
+                        count: index + 1,
+                    })
+                    .await;
                 }
                 Err(error) => {
                     self.steps.push(format!("shard {}: product {}: {error}", shard.group, product.id));

@@ -233,7 +233,7 @@ mod tests {
     }
 
     /// Returns a peer's observation of a start.
-    fn seen(records: &DiskRecords) -> ObservedDisk {
+    fn observation_of(records: &DiskRecords) -> ObservedDisk {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
         ObservedDisk {
             start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start },
@@ -247,23 +247,25 @@ mod tests {
         let first = records(&disk);
         let image = disk.image();
         let second = records(&disk);
-        assert_eq!(second.missing_state(&seen(&first)), None);
+        assert_eq!(second.missing_state(&observation_of(&first)), None);
         for start in 2..9 {
             let copy = records(&image);
             assert_eq!(copy.start_count, start);
             assert!(
-                copy.missing_state(&seen(&second)).unwrap().contains("a later start of it, number 2"),
+                copy.missing_state(&observation_of(&second))
+                    .unwrap()
+                    .contains("a later start of it, number 2"),
                 "start {start}"
             );
             assert_eq!(
-                copy.missing_state(&seen(&first)),
+                copy.missing_state(&observation_of(&first)),
                 None,
                 "a peer that saw no later start cannot detect the copy"
             );
         }
         let other = records(&MemoryDisk::new());
         assert_eq!(
-            other.missing_state(&seen(&second)),
+            other.missing_state(&observation_of(&second)),
             None,
             "a different data directory is not a stale copy"
         );

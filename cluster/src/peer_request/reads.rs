@@ -22,12 +22,12 @@ enum QueryCost {
     Quick,
     Long,
     /// Slow, and runs on the thread that applies commands, which it blocks; see `Router::read_from_follower`.
-    Whole,
+    Blocking,
 }
 
 /// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
 macro_rules! queries {
-    ($($(#[$doc:meta])* $pace:ident $name:ident $(($request:ident: $message:ty))? $(= $number:literal)?;)*) => {
+    ($($(#[$doc:meta])* $cost:ident $name:ident $(($request:ident: $message:ty))? $(= $number:literal)?;)*) => {
         /// A read-only query to a shard.
         #[derive(Clone, PartialEq, Debug)]
         pub enum ShardQuery {
@@ -40,18 +40,18 @@ macro_rules! queries {
         impl ShardQuery {
             /// Returns whether the query is slow on a large book.
             pub(crate) fn takes_long(&self) -> bool {
-                let pace = match self {
-                    $(Self::$name { .. } => QueryCost::$pace,)*
+                let cost = match self {
+                    $(Self::$name { .. } => QueryCost::$cost,)*
                 };
-                pace != QueryCost::Quick
+                cost != QueryCost::Quick
             }
 
             /// Returns whether the query blocks commands on the replica that serves it.
-            pub(crate) fn holds_up(&self) -> bool {
-                let pace = match self {
-                    $(Self::$name { .. } => QueryCost::$pace,)*
+            pub(crate) fn blocks_commands(&self) -> bool {
+                let cost = match self {
+                    $(Self::$name { .. } => QueryCost::$cost,)*
                 };
-                pace == QueryCost::Whole
+                cost == QueryCost::Blocking
             }
 
             fn name(&self) -> &'static str {
@@ -119,7 +119,7 @@ queries! {
     /// One page of the objects that may predate forwarding records. Since behaviour version 6.
     Quick UnrecordedIds(page: u64);
     /// Returns [`wire::TrialBalance`].
-    Whole Totals = 73;
+    Blocking Totals = 73;
     /// Recomputes the ledger's totals. Returns [`wire::MemberAudit`].
     Long Audit = 75;
     /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
@@ -129,7 +129,7 @@ queries! {
     /// is empty.
     Long AuditHistory;
     /// Replays the events of some loans, starting at a given position. Returns [`wire::VerifyLoansReply`].
-    Long AuditLives(asked: wire::VerifyLoansRequest) = 92;
+    Long AuditLives(request: wire::VerifyLoansRequest) = 92;
     /// The loans and credit lines of the given accounts. Returns [`wire::Ids`].
     Long LoansOf(ids: wire::Ids);
     /// This shard's decisions on the legs of the given transfers. Returns
@@ -143,9 +143,9 @@ queries! {
     /// version 6.
     Quick CopiedAt;
     /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
-    Long Statement(asked: wire::StatementRequest) = 77;
+    Long Statement(request: wire::StatementRequest) = 77;
     /// Returns [`wire::LoanStatement`].
-    Long LoanStatement(asked: wire::LoanStatementRequest) = 78;
+    Long LoanStatement(request: wire::LoanStatementRequest) = 78;
     /// The callers that submitted the given transfers. Returns JSON with an optional name for each.
     Long AskedBy(ids: wire::Ids);
     /// The callers that opened the given accounts, in the same format.
@@ -161,22 +161,22 @@ queries! {
     /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
     Quick Authorisation(preview: wire::LoanBatch);
     /// Returns [`wire::GeneralLedgerPart`].
-    Whole GeneralLedger(asked: wire::GeneralLedgerRequest) = 79;
+    Blocking GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
     /// Accounts at a consistent cut. Returns a [`CutPart`](super::cut::CutPart).
     Long AccountsAtCut(request: CutRequest);
     /// The same for the sums by ledger and code.
-    Whole GeneralLedgerAtCut(request: CutRequest);
+    Blocking GeneralLedgerAtCut(request: CutRequest);
     /// The same for the sums by ledger.
-    Whole TotalsAtCut(request: CutRequest);
+    Blocking TotalsAtCut(request: CutRequest);
     /// The payees' side of transfers that were in flight at a cut. Returns [`InFlightTransfers`].
     Long PayeeSides(request: InFlightTransfers);
     /// Returns [`wire::Portfolio`].
-    Whole Portfolio = 80;
+    Blocking Portfolio = 80;
     /// Returns [`wire::DayEndStatus`].
     Quick DayEndStatus = 81;
     /// One page of this shard's change feed, with shard-local positions. With `follow`, it waits briefly if
     /// there are no new changes. Returns [`wire::FeedPage`].
-    Long Feed(asked: wire::FeedRequest) = 82;
+    Long Feed(request: wire::FeedRequest) = 82;
     /// Sums the transfers to and from other shards. Returns [`wire::ClearingPart`].
     Long Clearing = 83;
     /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
@@ -185,26 +185,26 @@ queries! {
     Long SearchAccounts(search: wire::AccountSearch) = 85;
     /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
     /// [`wire::Turnovers`].
-    Long Turnover(asked: wire::TurnoverRequest) = 86;
+    Long Turnover(request: wire::TurnoverRequest) = 86;
     /// Returns [`wire::ExportPart`].
-    Long Export(asked: wire::ExportPartRequest) = 87;
+    Long Export(request: wire::ExportPartRequest) = 87;
     /// Returns [`wire::Head`] without the cluster id, which the caller already knows.
-    Long Head(asked: wire::HeadsRequest) = 88;
+    Long Head(request: wire::HeadsRequest) = 88;
     /// Returns [`wire::InclusionReply`].
-    Long Inclusion(asked: wire::InclusionRequest) = 89;
+    Long Inclusion(request: wire::InclusionRequest) = 89;
     /// Returns [`wire::ConsistencyReply`].
-    Long Consistency(asked: wire::ConsistencyRequest) = 90;
+    Long Consistency(request: wire::ConsistencyRequest) = 90;
     /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
     /// [`wire::MemberArchived`] without the node id, which the caller already knows.
-    Long Archive(asked: wire::ArchiveRequest) = 91;
+    Long Archive(request: wire::ArchiveRequest) = 91;
     /// Archives in the same way, and switches the archive to another directory from now on.
-    Long ArchiveTo(asked: wire::ArchiveToRequest);
+    Long ArchiveTo(request: wire::ArchiveToRequest);
     /// A chunk of one replica's snapshot; see `node/repair.rs`.
-    Long StateSnapshotPiece(asked: wire::ImagePieceRequest) = 112;
+    Long StateSnapshotPiece(request: wire::ImagePieceRequest) = 112;
     /// A chunk of one replica's journal segment.
-    Long SegmentPiece(asked: wire::SegmentPieceRequest) = 113;
+    Long SegmentPiece(request: wire::SegmentPieceRequest) = 113;
     /// A chunk of a backup's snapshot. Returns [`wire::BackupPiece`].
-    Long BackupPiece(asked: wire::BackupPieceRequest) = 114;
+    Long BackupPiece(request: wire::BackupPieceRequest) = 114;
 }
 
 impl ShardQuery {

@@ -195,12 +195,12 @@ pub(crate) struct Announcement {
 }
 
 impl AnnouncedIds {
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<OwnedId, usize>> {
+    fn lock_ids(&self) -> MutexGuard<'_, BTreeMap<OwnedId, usize>> {
         self.ids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn announce(&self, ids: &[OwnedId], unrecorded: Option<UnrecordedCommand>) -> Announcement {
-        let mut announced = self.locked();
+        let mut announced = self.lock_ids();
         for id in ids {
             *announced.entry(*id).or_default() += 1;
         }
@@ -209,13 +209,13 @@ impl AnnouncedIds {
 
     /// Returns whether any of the ids is announced, for any owner.
     pub(crate) fn contains_any(&self, kind: IdKind, ids: &[u128]) -> bool {
-        let announced = self.locked();
+        let announced = self.lock_ids();
         ids.iter().any(|id| announced.range(all_owners(kind, *id)).next().is_some())
     }
 
     /// Returns whether an id is announced for its owner's slot.
     pub(crate) fn contains(&self, object: &OwnedId) -> bool {
-        let announced = self.locked();
+        let announced = self.lock_ids();
         announced
             .range(all_owners(object.kind, object.id))
             .any(|(other, _)| other.owner.shares_slot(object.owner))
@@ -237,7 +237,7 @@ fn all_owners(kind: IdKind, id: u128) -> RangeInclusive<OwnedId> {
 
 impl Drop for Announcement {
     fn drop(&mut self) {
-        let mut announced = self.announced.locked();
+        let mut announced = self.announced.lock_ids();
         for id in &self.ids {
             if let Entry::Occupied(mut count) = announced.entry(*id) {
                 *count.get_mut() -= 1;

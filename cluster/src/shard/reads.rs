@@ -174,7 +174,7 @@ impl ShardReader<'_> {
             ShardQuery::ArchiveTo(request) => self.archive(request.before, Some(request.to)).boxed(),
             ShardQuery::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
             ShardQuery::SegmentPiece(request) => self.segment_chunk(request).boxed(),
-            ShardQuery::BackupPiece(request) => self.backup_piece(request).boxed(),
+            ShardQuery::BackupPiece(request) => self.backup_chunk(request).boxed(),
         }
     }
 
@@ -234,7 +234,7 @@ impl ShardReader<'_> {
         Ok(date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes())))
     }
 
-    async fn backup_piece(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
+    async fn backup_chunk(&self, request: wire::BackupPieceRequest) -> Result<Bytes, ServeError> {
         let result = self
             .proposer
             .executor()

@@ -28,7 +28,7 @@ fn accepted(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
     if is_accepted { Ok(outcome) } else { Err(LendingError::Rejected(outcome.status)) }
 }
 
-fn registered(reply: &LoanReply, product: ProductNumber) -> Result<ProductNumber, LendingError> {
+fn check_registered(reply: &LoanReply, product: ProductNumber) -> Result<ProductNumber, LendingError> {
     let LoanReply::Product(outcome) = reply else { unreachable!("{WRONG_REPLY}") };
     let is_accepted = matches!(outcome.status, ProductStatus::Created | ProductStatus::Exists);
     if is_accepted { Ok(product) } else { Err(LendingError::InvalidProduct(outcome.status)) }
@@ -70,7 +70,7 @@ macro_rules! lending_methods {
             /// Returns [`LendingError::InvalidProduct`] if the product is rejected.
             pub $($async)? fn register_product(&self, product: Product) -> Result<ProductNumber, LendingError> {
                 let (number, command) = (ProductNumber(product.id), LoanCommand::PutProduct(Box::new(product)));
-                registered(&$run!(self.loans(&command))?, number)
+                check_registered(&$run!(self.loans(&command))?, number)
             }
 
             /// Closes all business days up to and including `through`, and returns the new business date. Other

@@ -33,7 +33,7 @@ fn reference(id: u128) -> u128 {
     }
 }
 
-fn filled(directory: &Path) -> Ledger {
+fn filled_ledger(directory: &Path) -> Ledger {
     let ledger = Ledger::open(directory).unwrap();
     let account =
         |number| Account { id: account_id(number), ledger: CNY, code: Code::new(1), ..Account::default() };
@@ -109,7 +109,7 @@ fn files(directory: &Path) -> Vec<PathBuf> {
 #[test]
 fn index_never_changes_results_and_is_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
-    let ledger = filled(dir.path());
+    let ledger = filled_ledger(dir.path());
     check(&ledger);
     wait_until_indexed(&ledger);
     check(&ledger);

@@ -194,7 +194,7 @@ pub(crate) fn file_of(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, 
 }
 
 /// Returns the agreements on the given accounts.
-fn agreed(
+fn account_agreements(
     connection: &dyn Connection,
     accounts: &[Account],
 ) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
@@ -240,7 +240,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::rejected(translate!("cli-customer-customer-does-not-exist", customer))
             .help(text!("cli-customer-fen-search-accounts-lists-accounts")));
     }
-    let mut rules = agreed(connection.as_ref(), &accounts)?;
+    let mut rules = account_agreements(connection.as_ref(), &accounts)?;
     if let Some(record) = arguments.changes.apply_to(record_of(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
@@ -249,7 +249,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             }
         }
         store_record(connection.as_ref(), &accounts, &record)?;
-        rules = agreed(connection.as_ref(), &accounts)?;
+        rules = account_agreements(connection.as_ref(), &accounts)?;
     }
     let deposits =
         connection.run_report(report_query::Deposits(accounts.iter().map(|account| account.id).collect()))?;

@@ -148,7 +148,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
 }
 
 /// Explains why a command for loans with instalments has not found its loan.
-fn missing(connection: &dyn Connection, loan: u128) -> Failure {
+fn missing_loan_error(connection: &dyn Connection, loan: u128) -> Failure {
     if !matches!(takings::find(connection, loan), Ok(Some(_))) {
         return not_found(loan);
     }

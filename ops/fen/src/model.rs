@@ -125,7 +125,7 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
     let columns = [Column::Text("feature"), Column::Text("values"), Column::Text("if missing")];
     let rows = features.iter().take(LISTED_MAX).map(|feature| {
         let values = match (&feature.kind, feature.training_range) {
-            (FeatureKind::OneOf(values), _) => abbreviated(values),
+            (FeatureKind::OneOf(values), _) => abbreviate_list(values),
             (FeatureKind::Code, _) => "category code".to_owned(),
             (FeatureKind::Number, Some((low, high))) => format!("{low} to {high} in training"),
             (FeatureKind::Number, None) => "number".to_owned(),
@@ -144,7 +144,7 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
     out
 }
 
-fn abbreviated(values: &[String]) -> String {
+fn abbreviate_list(values: &[String]) -> String {
     let first: Vec<&str> = values.iter().take(5).map(String::as_str).collect();
     let more = if values.len() > first.len() { ", ..." } else { "" };
     first.join(", ") + more

@@ -234,7 +234,7 @@ fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
     let amount = amount(&part.amount, ledger)?;
     let price = match (&options.price, options.rate) {
         (Some(price), _) => crate::order::amount(price, ledger)?,
-        (None, Some(rate)) => discounted(amount, rate, days_left(connection.as_ref(), &document)?)?,
+        (None, Some(rate)) => discounted_amount(amount, rate, days_left(connection.as_ref(), &document)?)?,
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
@@ -264,7 +264,7 @@ fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Resu
 
 /// Returns an amount less its discount for the given number of days. The discount is rounded half up to the
 /// minor unit.
-fn discounted(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> {
+fn discounted_amount(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> {
     let denominator = u128::from(rate.denominator()) * 100 * 360;
     let discount = amount
         .checked_mul(u128::from(rate.numerator()))
@@ -419,9 +419,9 @@ mod tests {
     fn discount_accrues_until_the_due_date() {
         let rate = |text| Percent::parse(text).unwrap();
         // 400,000.00 at 3.6 % for 90 of 360 days: 3,600.00.
-        assert_eq!(discounted(40_000_000, rate("3.6"), 90).ok(), Some(39_640_000));
-        assert_eq!(discounted(40_000_000, rate("3.6"), 0).ok(), Some(40_000_000));
-        assert_eq!(discounted(1, rate("3.6"), 90).ok(), Some(1));
-        assert!(discounted(100, rate("100"), 360).is_err());
+        assert_eq!(discounted_amount(40_000_000, rate("3.6"), 90).ok(), Some(39_640_000));
+        assert_eq!(discounted_amount(40_000_000, rate("3.6"), 0).ok(), Some(40_000_000));
+        assert_eq!(discounted_amount(1, rate("3.6"), 90).ok(), Some(1));
+        assert!(discounted_amount(100, rate("100"), 360).is_err());
     }
 }

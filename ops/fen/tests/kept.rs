@@ -26,7 +26,7 @@ use std::process::{Child, Stdio};
 use tempfile::TempDir;
 
 /// Returns the directory of each release.
-fn releases() -> Vec<PathBuf> {
+fn release_directories() -> Vec<PathBuf> {
     let compat_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
     let directories = std::fs::read_dir(compat_dir).unwrap().map(|entry| entry.unwrap().path());
     let mut releases: Vec<PathBuf> = directories.filter(|path| path.join("ledger.txt").is_file()).collect();
@@ -104,7 +104,7 @@ fn no_released_command_or_flag_is_removed() {
         let lines: Vec<String> = current.iter().cloned().collect();
         std::fs::write(Path::new(&directory).join("commands.txt"), lines.join("\n") + "\n").unwrap();
     }
-    for release in releases() {
+    for release in release_directories() {
         let recorded = std::fs::read_to_string(release.join("commands.txt")).unwrap();
         let removed: Vec<&str> = recorded.lines().filter(|line| !current.contains(*line)).collect();
         assert!(
@@ -117,7 +117,7 @@ fn no_released_command_or_flag_is_removed() {
 
 #[test]
 fn released_ledger_opens_and_responds_unchanged() {
-    for release in releases() {
+    for release in release_directories() {
         let directory = unpacked(&release, "ledger");
         replay_queries(&release, "ledger", directory.path(), &["--data", "ledger"], Some("ledger/batches"));
     }
@@ -155,7 +155,7 @@ impl Drop for Dev {
 fn released_cluster_starts_and_responds_unchanged() {
     // The cluster's nodes are configured with these ports.
     const PORT: &str = "21611";
-    for release in releases() {
+    for release in release_directories() {
         let directory = unpacked(&release, "cluster");
         let _cluster = Dev::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
@@ -180,7 +180,7 @@ fn latest_restore_point(nodes: &Nodes) -> Option<String> {
 
 #[test]
 fn released_backup_restores_and_responds_unchanged() {
-    for release in releases() {
+    for release in release_directories() {
         let mut nodes = Nodes::new();
         unpack(&release, "backup", nodes.directory());
         let auth_config =

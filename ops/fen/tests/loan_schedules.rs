@@ -50,7 +50,7 @@ fn combinations() -> Vec<Map<String, Value>> {
 }
 
 /// Returns the due date, principal and interest of every scheduled row, in minor units.
-fn planned(combination: &Map<String, Value>) -> Vec<(String, String, String)> {
+fn planned_rows(combination: &Map<String, Value>) -> Vec<(String, String, String)> {
     let mut terms = combination.clone();
     terms.insert("principal".into(), json!("12345.67"));
     terms.insert("currency".into(), json!("CNY"));
@@ -63,7 +63,7 @@ fn planned(combination: &Map<String, Value>) -> Vec<(String, String, String)> {
     schedule["instalments"].as_array().expect("rows").iter().map(row).collect()
 }
 
-fn booked(line: &Value) -> Vec<(String, String, String)> {
+fn booked_rows(line: &Value) -> Vec<(String, String, String)> {
     let loan = &line["results"][0];
     let minor = |money: &Value| text(money).trim_start_matches('0').to_owned();
     let row =
@@ -98,9 +98,10 @@ fn booked_loan_matches_its_schedule() {
     assert_eq!(code(&output), 0, "{}", err(&output));
     let replies = out(&output);
     let lookups = replies.lines().filter(|line| line.contains("\"lookup_loans\""));
-    let booked: Vec<_> = lookups.map(|line| booked(&serde_json::from_str(line).expect("JSON"))).collect();
+    let booked: Vec<_> =
+        lookups.map(|line| booked_rows(&serde_json::from_str(line).expect("JSON"))).collect();
     assert_eq!(booked.len(), combinations.len());
     for (combination, booked) in combinations.iter().zip(booked) {
-        assert_eq!(booked, planned(combination), "{}", Value::Object(combination.clone()));
+        assert_eq!(booked, planned_rows(combination), "{}", Value::Object(combination.clone()));
     }
 }

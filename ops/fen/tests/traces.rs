@@ -11,9 +11,9 @@ fn a_build_without_traces_says_so() {
     let mut nodes = Nodes::new();
     nodes.write_config(1, "c0ffee");
     let output = nodes.run(&["start", "--config", "node-1.toml", "--traces", "http://127.0.0.1:4317"]);
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{told}");
-    assert!(told.contains("this build sends none") && told.contains("--features traces"), "{told}");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    assert!(stderr.contains("this build sends none") && stderr.contains("--features traces"), "{stderr}");
 }
 
 #[cfg(feature = "traces")]

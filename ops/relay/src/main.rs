@@ -43,7 +43,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use thresholds::ThresholdTracker;
 use tokio::signal::unix::{SignalKind, signal};
-use tokio::sync::watch as told;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
@@ -125,7 +125,7 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     let dir = StateDir::open(&config.state)?;
     let statuses = Arc::new(StatusRegistry::default());
     metrics_endpoint::serve(config.watch_address, statuses.clone()).await?;
-    let (stop, stopped) = told::channel(false);
+    let (stop, stopped) = watch::channel(false);
     let mut signals = [SignalKind::terminate(), SignalKind::interrupt()].map(signal);
     let signalled = async {
         let [Ok(terminated), Ok(interrupted)] = &mut signals else { return std::future::pending().await };
@@ -161,7 +161,7 @@ impl Delivery {
     async fn start(
         &self,
         targets: &mut JoinSet<()>,
-        stopped: &told::Receiver<bool>,
+        stopped: &watch::Receiver<bool>,
     ) -> Result<(), RelayError> {
         for webhook in &self.config.webhook {
             self.start_webhook(webhook, targets, stopped.clone()).await?;
@@ -191,7 +191,7 @@ impl Delivery {
         &self,
         config: &WebhookConfig,
         targets: &mut JoinSet<()>,
-        stopped: told::Receiver<bool>,
+        stopped: watch::Receiver<bool>,
     ) -> Result<(), RelayError> {
         let dir = self.dir.webhook_dir(&config.name)?;
         let io_error = |error| RelayError::unreachable(format!("{}: {error}", dir.display()));

@@ -63,7 +63,7 @@ pub(crate) struct RelayReport {
 /// Extracts a metric from a target's report.
 type TargetMetric = fn(&TargetReport) -> u64;
 
-fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -86,13 +86,13 @@ impl StatusRegistry {
             target_error: None,
         };
         let status = Arc::new(TargetStatus { name: name.to_owned(), state: Mutex::new(state) });
-        locked(&self.targets).push(status.clone());
+        lock_ignoring_poison(&self.targets).push(status.clone());
         status
     }
 
     /// Returns the status of all targets.
     pub(crate) fn report(&self) -> RelayReport {
-        let targets = locked(&self.targets).iter().map(|target| target.report()).collect();
+        let targets = lock_ignoring_poison(&self.targets).iter().map(|target| target.report()).collect();
         RelayReport { active: self.is_active.load(Ordering::Relaxed), targets }
     }
 
@@ -134,7 +134,7 @@ impl StatusRegistry {
 impl TargetStatus {
     /// Records that the target has accepted all events up to `position`.
     pub(crate) fn record_position(&self, position: &str, caught_up_at: Option<SystemTime>) {
-        let mut state = locked(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         position.clone_into(&mut state.position);
         if let Some(at) = caught_up_at {
             (state.has_caught_up, state.caught_up_at) = (true, at);
@@ -144,7 +144,7 @@ impl TargetStatus {
     /// Records the time of a pending event, in nanoseconds since the Unix epoch, so that a restarted relay
     /// reports the same lag as its predecessor.
     pub(crate) fn record_pending(&self, time: u64) {
-        let mut state = locked(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         if !state.has_caught_up && time > 0 {
             state.caught_up_at = state.caught_up_at.min(UNIX_EPOCH + Duration::from_nanos(time));
         }
@@ -152,24 +152,24 @@ impl TargetStatus {
 
     /// Records that the target accepted `events` events.
     pub(crate) fn record_delivered(&self, events: u64) {
-        locked(&self.state).delivered += events;
+        lock_ignoring_poison(&self.state).delivered += events;
         self.set_target_error(None);
     }
 
     /// Sets the number of dead-lettered events.
     pub(crate) fn set_dead_lettered(&self, events: u64) {
-        locked(&self.state).dead_lettered = events;
+        lock_ignoring_poison(&self.state).dead_lettered = events;
     }
 
     /// Records a failed attempt.
     pub(crate) fn record_failure(&self, error: String) {
-        locked(&self.state).failures += 1;
+        lock_ignoring_poison(&self.state).failures += 1;
         self.set_target_error(Some(error));
     }
 
     /// Sets the target's current error, or clears it with `None`.
     pub(crate) fn set_target_error(&self, error: Option<String>) {
-        let mut state = locked(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         self.log_change(
             state.target_error.as_deref(),
             error.as_deref(),
@@ -180,7 +180,7 @@ impl TargetStatus {
 
     /// Sets the cluster's current error, or clears it with `None`.
     pub(crate) fn set_cluster_error(&self, error: Option<String>) {
-        let mut state = locked(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         self.log_change(state.cluster_error.as_deref(), error.as_deref(), "the cluster is reachable again");
         state.cluster_error = error;
     }
@@ -195,7 +195,7 @@ impl TargetStatus {
     }
 
     fn report(&self) -> TargetReport {
-        let state = locked(&self.state);
+        let state = lock_ignoring_poison(&self.state);
         let lag_seconds = state.caught_up_at.elapsed().unwrap_or_default().as_secs();
         let errors: Vec<&str> =
             state.cluster_error.iter().chain(&state.target_error).map(String::as_str).collect();

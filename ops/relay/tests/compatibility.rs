@@ -31,7 +31,7 @@ impl Drop for Process {
 }
 
 /// The directories of release 0.3.0 and later. Earlier releases have no relay fixture.
-fn releases() -> Vec<PathBuf> {
+fn release_directories() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat")).unwrap();
     let releases: Vec<PathBuf> = entries
         .map(|entry| entry.unwrap().path())
@@ -169,7 +169,7 @@ fn assert_replays_once(release: &Path, directory: &Path, bodies: &Receiver<Strin
 #[test]
 fn released_position_is_resumed_and_dead_letters_are_replayed() {
     let runtime = Runtime::new().unwrap();
-    for release in releases() {
+    for release in release_directories() {
         let fixture = tempfile::tempdir().unwrap();
         let directory = fixture.path();
         let tar =

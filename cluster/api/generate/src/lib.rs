@@ -55,8 +55,8 @@ pub fn rust() -> Result<String, GenerateError> {
     std::fs::remove_dir_all(&directory)?;
     let hash = hash(&std::fs::read(protocol())?);
     Ok(format!(
-        "// Made from `proto/fen.proto` by `cargo xtask proto`; change it there.\n\
-         /// The hash of the protocol that this was made from.\n\
+        "// Generated from `proto/fen.proto` by `cargo xtask proto`. Do not edit.\n\
+         /// The hash of the protocol file from which this code was generated.\n\
          pub(super) const MADE_FROM: u64 = {hash:#018x};\n{}",
         with_default_methods(text?)?
     ))

@@ -49,7 +49,7 @@ fn per_day(amount: u64, elapsed_ms: u64) -> u64 {
 }
 
 /// Extrapolates the sum of a node's samples to one day.
-fn daily(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
+fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
     per_day(
         report.samples.iter().map(metric).sum(),
         report.samples.iter().map(|sample| sample.lasts_ms).sum(),
@@ -67,7 +67,7 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
         Text(messages.disk_full_on),
     ];
     let row = |(node, report): &(u64, NodeReport)| {
-        let cpu_hundredths = daily(report, |sample| sample.processor_ms) / (DAY_MS / 100);
+        let cpu_hundredths = extrapolate_to_day(report, |sample| sample.processor_ms) / (DAY_MS / 100);
         let growth = DiskGrowth::of(report);
         let or_unknown = |text: Option<String>| html! { (text.as_deref().unwrap_or(messages.unknown)) };
         vec![
@@ -80,7 +80,8 @@ pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Mark
             ),
         ]
     };
-    let transfers: u64 = reports.iter().map(|(_, report)| daily(report, |sample| sample.transfers)).sum();
+    let transfers: u64 =
+        reports.iter().map(|(_, report)| extrapolate_to_day(report, |sample| sample.transfers)).sum();
     html! {
         h2 { (messages.capacity) }
         p.quiet { (fill!(messages.capacity_help, transfers = count(transfers))) }
@@ -112,7 +113,7 @@ mod tests {
         let filling = report(60, [241_000_000_000, 240_000_000_000]);
         let growth = DiskGrowth::of(&filling).unwrap();
         assert_eq!((growth.days_left(), growth.full_on().as_deref()), (Some(10), Some("1970-01-11")));
-        assert_eq!(daily(&filling, |sample| sample.transfers), 50 * 86_400);
+        assert_eq!(extrapolate_to_day(&filling, |sample| sample.transfers), 50 * 86_400);
         assert_eq!(DiskGrowth::of(&report(1, [9, 1])), None, "one minute of samples is not enough");
         assert_eq!(DiskGrowth::of(&report(60, [5, 9])).unwrap().full_on(), None, "disk space was freed");
     }

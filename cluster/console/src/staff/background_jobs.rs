@@ -64,7 +64,7 @@ impl Submitted {
     }
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -72,7 +72,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 /// directory, whichever listener or API submits the file.
 pub(super) fn lock_draft() -> MutexGuard<'static, ()> {
     static DRAFT: Mutex<()> = Mutex::new(());
-    locked(&DRAFT)
+    lock_ignoring_poison(&DRAFT)
 }
 
 /// Returns a connection for jobs of many commands, each of which completes before the next starts.
@@ -86,30 +86,30 @@ fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
 impl BackgroundJobs {
     /// Locks the record of submitted uploads, so that a form that is sent twice submits its file once.
     pub(super) fn lock_submissions(&self) -> MutexGuard<'_, Submitted> {
-        locked(&self.0.submitted)
+        lock_ignoring_poison(&self.0.submitted)
     }
 
     /// Returns this process's job state for a file: running, or why it stopped.
     pub(super) fn file_state(&self, key: u128) -> Option<JobState> {
-        locked(&self.0.files).get(&key).cloned()
+        lock_ignoring_poison(&self.0.files).get(&key).cloned()
     }
 
     /// Returns the running or most recent day-end job of this process.
     pub(super) fn day_end_job(&self) -> Option<DayEndJob> {
-        locked(&self.0.days).clone()
+        lock_ignoring_poison(&self.0.days).clone()
     }
 
     /// Executes the due items of a file, unless a job for it is already running.
     pub(super) fn execute_file(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
         let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
         let (sums, user) = (session.sums.clone(), session.principal.clone());
-        if locked(&self.0.files).insert(key, JobState::Running) == Some(JobState::Running) {
+        if lock_ignoring_poison(&self.0.files).insert(key, JobState::Running) == Some(JobState::Running) {
             return;
         }
         tokio::task::spawn_blocking(move || {
             let result = run_at_low_priority(|| PaymentFiles::new(&*connection, directory).resume(&entry));
             sums.invalidate(&user);
-            let mut files = locked(&jobs.0.files);
+            let mut files = lock_ignoring_poison(&jobs.0.files);
             match result {
                 Ok(_finished) => files.remove(&key),
                 Err(error) => files.insert(key, JobState::Stopped(error.to_string())),
@@ -129,7 +129,7 @@ impl BackgroundJobs {
         let (sums, user) = (session.sums.clone(), session.principal.clone());
         let job = DayEndJob { through, progress: DayEndProgress::default(), state: Some(JobState::Running) };
         {
-            let mut days = locked(&self.0.days);
+            let mut days = lock_ignoring_poison(&self.0.days);
             if days.as_ref().is_some_and(|day_end_job| day_end_job.state == Some(JobState::Running)) {
                 return false;
             }
@@ -137,7 +137,8 @@ impl BackgroundJobs {
         }
         tokio::task::spawn_blocking(move || {
             let report_progress = |progress: &DayEndProgress, state: Option<JobState>| {
-                *locked(&jobs.0.days) = Some(DayEndJob { progress: progress.clone(), state, ..job.clone() });
+                *lock_ignoring_poison(&jobs.0.days) =
+                    Some(DayEndJob { progress: progress.clone(), state, ..job.clone() });
             };
             // Day-end includes the payment files that are due on these days.
             let closed = run_at_low_priority(|| {

@@ -241,7 +241,7 @@ impl Services {
     }
 
     /// Approves, cancels or resumes a payment file, and executes what is due if this node stores the file.
-    pub fn act_on_file(&self, key: u128, action: FileAction) -> Result<BatchEntry, ServiceError> {
+    pub fn apply_file_action(&self, key: u128, action: FileAction) -> Result<BatchEntry, ServiceError> {
         let (files, by) = (self.payment_files()?, self.user.principal.clone());
         let known = files.find(key)?;
         let entry = match action {

@@ -21,7 +21,7 @@ const AUDITED_REVOCATIONS_MAX: usize = 20;
 const LINES_MAX: usize = 10_000;
 
 /// Caps a query's limit at the maximum lines per response.
-fn bounded(query: AuditQuery) -> AuditQuery {
+fn cap_limit(query: AuditQuery) -> AuditQuery {
     let limit = if query.limit == 0 { LINES_MAX } else { query.limit.min(LINES_MAX) };
     AuditQuery { limit, ..query }
 }
@@ -79,7 +79,7 @@ impl Gateway {
             AccessRequest::Audit(query) => {
                 self.authorize_current(Operation::ReadAudit)?;
                 Self::set_audit_subject(|| describe_query(&query));
-                let mut lines = self.context.audit_lines(bounded(query.clone())).await?;
+                let mut lines = self.context.audit_lines(cap_limit(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
                 Ok(AccessReply::Audit(lines))
             }
@@ -87,7 +87,7 @@ impl Gateway {
                 self.authorize_current(Operation::ReadAudit)?;
                 Self::set_audit_subject(|| describe_query(&query));
                 let (mut lines, unresponsive) =
-                    self.context.audit_lines_of_all(bounded(query.clone())).await?;
+                    self.context.audit_lines_of_all(cap_limit(query.clone())).await?;
                 self.redact_customers(&mut lines, &query);
                 Ok(AccessReply::AuditOfAll { lines, silent: unresponsive })
             }

@@ -201,20 +201,20 @@ pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
     Ok(ok_json(file_json(&entry).to_string()))
 }
 
-fn act_on_file(request: &WorkflowRequest<'_>, action: FileAction) -> WorkflowResult {
-    Ok(ok_json(file_json(&request.services.act_on_file(parse_id(request.id)?, action)?).to_string()))
+fn apply_file_action(request: &WorkflowRequest<'_>, action: FileAction) -> WorkflowResult {
+    Ok(ok_json(file_json(&request.services.apply_file_action(parse_id(request.id)?, action)?).to_string()))
 }
 
 pub(super) fn approve_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    act_on_file(request, FileAction::Approve)
+    apply_file_action(request, FileAction::Approve)
 }
 
 pub(super) fn cancel_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    act_on_file(request, FileAction::Cancel)
+    apply_file_action(request, FileAction::Cancel)
 }
 
 pub(super) fn resume_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    act_on_file(request, FileAction::Resume)
+    apply_file_action(request, FileAction::Resume)
 }
 
 pub(super) fn file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {

@@ -79,7 +79,7 @@ impl Round<'_> {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         if !shard_split.is_whole {
-            self.change(&DirectoryChange::Whole { group }).await;
+            self.change(&DirectoryChange::ReplicasReady { group }).await;
             return Ok("its replicas are complete".to_owned());
         }
         if self.directory.has_balancer() && shard_split.copied_at.is_none() {

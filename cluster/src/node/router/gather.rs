@@ -45,19 +45,19 @@ enum Outage {
 pub(crate) struct SlowShards(Arc<Mutex<BTreeMap<(GroupId, Outage), Instant>>>);
 
 impl SlowShards {
-    fn locked(&self) -> MutexGuard<'_, BTreeMap<(GroupId, Outage), Instant>> {
+    fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<(GroupId, Outage), Instant>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn has(&self, group: GroupId, failure: Outage) -> bool {
-        self.locked().get(&(group, failure)).is_some_and(|at| at.elapsed() < MEMORY)
+        self.lock_outages().get(&(group, failure)).is_some_and(|at| at.elapsed() < MEMORY)
     }
 
     /// Records a failure. It is not renewed before it expires, so that a shard that has recovered regularly
     /// gets the full grace period.
     fn record(&self, group: GroupId, failure: Outage) {
         if !self.has(group, failure) {
-            self.locked().insert((group, failure), Instant::now());
+            self.lock_outages().insert((group, failure), Instant::now());
         }
     }
 
@@ -66,7 +66,7 @@ impl SlowShards {
     }
 
     pub(crate) fn record_response(&self, group: GroupId) {
-        self.locked().retain(|(shard, _), _| *shard != group);
+        self.lock_outages().retain(|(shard, _), _| *shard != group);
     }
 
     /// Returns how long to wait for a shard before trying to do without it.

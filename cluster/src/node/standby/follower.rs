@@ -46,7 +46,7 @@ const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum log time replicated per round, so that a standby that is far behind shows progress.
 const ROUND_SPAN_NS_MAX: u64 = 60_000_000_000;
 /// The approximate size of the chunks in which entries are sent to a shard's leader.
-const PIECE_BYTES: usize = 512 << 10;
+const CHUNK_BYTES: usize = 512 << 10;
 /// Maximum size of the directory changes in one entry of the directory's log.
 const CHANGES_BYTES: usize = 256 << 10;
 /// How long a missing file is assumed to be in transit.
@@ -534,7 +534,7 @@ fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
         let entry_batch = entry.entry_batch();
         let body =
             followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.position.index);
-        if bytes + body.len() > PIECE_BYTES && bytes > 0 {
+        if bytes + body.len() > CHUNK_BYTES && bytes > 0 {
             chunks.push(FollowedEntries::default());
             bytes = 0;
         }

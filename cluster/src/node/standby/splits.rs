@@ -93,5 +93,5 @@ fn activated_behaviour(change: &DirectoryChange) -> u16 {
     if let DirectoryChange::Asked { change, .. } = change {
         return activated_behaviour(change);
     }
-    if let DirectoryChange::Behave { version } = change { *version } else { 0 }
+    if let DirectoryChange::RaiseBehaviour { version } = change { *version } else { 0 }
 }

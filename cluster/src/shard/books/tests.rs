@@ -45,7 +45,7 @@ fn number(index: usize) -> u32 {
 }
 
 /// Returns the upper half of the slots.
-fn moving() -> Slots {
+fn moving_slots() -> Slots {
     let mut slots = Slots::NONE;
     for slot in 2_048..4_096 {
         slots.add(slot);
@@ -53,7 +53,7 @@ fn moving() -> Slots {
     slots
 }
 
-fn staying() -> Slots {
+fn staying_slots() -> Slots {
     let mut slots = Slots::NONE;
     for slot in 0..2_048 {
         slots.add(slot);
@@ -134,13 +134,13 @@ impl Bank {
 
     /// Returns the index of the shard that serves a customer.
     fn home(&self, account: AccountId) -> usize {
-        usize::from(self.shards.len() > 1 && moving().holds(account))
+        usize::from(self.shards.len() > 1 && moving_slots().holds(account))
     }
 
     /// Submits a transfer, post or void, and returns the final status that its client would receive.
     fn pay(&mut self, event: Transfer) -> Status {
         let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
-        let shard = usize::from(self.shards.len() > 1 && moving().has(owning_slot(&original).unwrap()));
+        let shard = usize::from(self.shards.len() > 1 && moving_slots().has(owning_slot(&original).unwrap()));
         let payee = self.home(original.credit_account_id);
         let is_customer =
             fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
@@ -255,14 +255,14 @@ impl Bank {
 
     /// Moves the second half of the customers to a new shard, running `between_steps` between the steps.
     fn split_shard(&mut self, mut between_steps: impl FnMut(&mut Self)) {
-        let command = SplitCommand::new(2, staying(), moving());
+        let command = SplitCommand::new(2, staying_slots(), moving_slots());
         self.apply(0, split_order::RELEASE, command.as_bytes());
         between_steps(self);
         let mut child = copy(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::OUT, &[]).unwrap();
         assert_eq!(&early[..], WRONG_SHARD, "a copy accepts nothing before it has taken over");
         between_steps(self);
-        let to_child = SplitCommand::new(1, staying(), moving());
+        let to_child = SplitCommand::new(1, staying_slots(), moving_slots());
         for _attempt in 0..2 {
             child.apply_split_command(self.now, split_order::TAKE_OVER, to_child.as_bytes()).unwrap();
             self.apply(0, split_order::CLOSE, command.as_bytes());
@@ -352,7 +352,7 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
 fn split_shards_match_an_unsplit_ledger() {
     let (mut unsplit, mut split) = (Bank::new(), Bank::new());
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
+        (0..CUSTOMERS).partition(|number| moving_slots().holds(customer(*number)));
     assert!(moves.len() > 2 && stays.len() > 2, "{moves:?} {stays:?}");
     let [f, g] = [moves[0], moves[1]].map(customer);
     let [s, t] = [stays[0], stays[1]].map(customer);
@@ -440,14 +440,14 @@ fn aborted_split_leaves_customers_on_the_parent() {
     unsplit.lend();
     split.lend();
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
+        (0..CUSTOMERS).partition(|number| moving_slots().holds(customer(*number)));
     let (f, s) = (customer(moves[0]), customer(stays[0]));
     let reserved =
         [reserve(0, pay(1, f, s, 10)), reserve(50, pay(2, s, f, 20)), reserve(0, pay(3, f, BANK, 30))];
     for event in reserved {
         assert_same_result(&mut unsplit, &mut split, event);
     }
-    let command = SplitCommand::new(2, staying(), moving());
+    let command = SplitCommand::new(2, staying_slots(), moving_slots());
     split.apply(0, split_order::RELEASE, command.as_bytes());
     split.apply(0, split_order::RESUME, command.as_bytes());
     for event in
@@ -463,7 +463,7 @@ fn aborted_split_leaves_customers_on_the_parent() {
 #[test]
 fn reservation_expiring_during_split_is_released_on_both_shards() {
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMERS).partition(|number| moving().holds(customer(*number)));
+        (0..CUSTOMERS).partition(|number| moving_slots().holds(customer(*number)));
     let (f, s) = (customer(moves[0]), customer(stays[0]));
     for (payer, payee) in [(f, s), (s, f)] {
         let mut bank = Bank::new();

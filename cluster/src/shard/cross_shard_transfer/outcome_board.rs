@@ -141,7 +141,7 @@ pub struct OutcomeBoard {
     waiting: Arc<Mutex<WaitingListeners>>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -149,7 +149,7 @@ impl OutcomeBoard {
     /// Publishes the state of the machine's cross-shard transfers.
     pub fn publish(&self, table: &CrossShardTable) {
         self.open.store(table.len(), Ordering::Relaxed);
-        *locked(&self.congested) = table.congested_targets().collect();
+        *lock_ignoring_poison(&self.congested) = table.congested_targets().collect();
         if self.last_sequence.swap(table.last_sequence(), Ordering::Relaxed) != table.last_sequence() {
             self.work.notify_one();
         }
@@ -163,7 +163,7 @@ impl OutcomeBoard {
     /// Returns whether a batch of `out` may be submitted: none of its events starts a transfer to a congested
     /// shard. Posts and voids start none.
     pub fn admits(&self, events: &[Transfer]) -> bool {
-        let congested = locked(&self.congested).clone();
+        let congested = lock_ignoring_poison(&self.congested).clone();
         let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
         congested.is_empty() || !targets.any(|target| congested.contains(&target))
     }
@@ -181,7 +181,7 @@ impl OutcomeBoard {
     /// Registers a listener that is notified when this node settles any of these events.
     pub fn listen(&self, milestones: &[(TransferId, Milestone)]) -> OutcomeListener {
         let inbox = Arc::new(OutcomeInbox::default());
-        let mut waiting = locked(&self.waiting);
+        let mut waiting = lock_ignoring_poison(&self.waiting);
         waiting.last_number += 1;
         let number = waiting.last_number;
         waiting.inboxes.insert(number, inbox.clone());
@@ -205,7 +205,7 @@ impl OutcomeBoard {
         if results.is_empty() {
             return;
         }
-        let mut waiting = locked(&self.waiting);
+        let mut waiting = lock_ignoring_poison(&self.waiting);
         if waiting.inboxes.is_empty() {
             return;
         }
@@ -226,7 +226,7 @@ impl OutcomeBoard {
 
 impl OutcomeInbox {
     fn put(&self, results: DeliveredResults) {
-        locked(&self.delivered).extend(results);
+        lock_ignoring_poison(&self.delivered).extend(results);
         self.notify.notify_one();
     }
 }
@@ -235,7 +235,7 @@ impl OutcomeListener {
     /// Waits for new results and returns all that arrived since the last call.
     pub async fn recv(&self) -> DeliveredResults {
         loop {
-            let results = std::mem::take(&mut *locked(&self.inbox.delivered));
+            let results = std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered));
             if !results.is_empty() {
                 return results;
             }
@@ -246,13 +246,13 @@ impl OutcomeListener {
     /// Returns the results that have already arrived, without waiting.
     #[cfg(test)]
     pub fn try_recv(&self) -> DeliveredResults {
-        std::mem::take(&mut *locked(&self.inbox.delivered))
+        std::mem::take(&mut *lock_ignoring_poison(&self.inbox.delivered))
     }
 }
 
 impl Drop for OutcomeListener {
     fn drop(&mut self) {
-        let mut waiting = locked(&self.waiting);
+        let mut waiting = lock_ignoring_poison(&self.waiting);
         waiting.inboxes.remove(&self.number);
         for row in &self.rows {
             // Most results have been delivered, and their rows may now belong to another listener.
@@ -272,7 +272,7 @@ mod tests {
         PackedResult { timestamp: Timestamp::new(1), status }
     }
 
-    fn received(listener: &OutcomeListener) -> Vec<(usize, u16)> {
+    fn received_outcomes(listener: &OutcomeListener) -> Vec<(usize, u16)> {
         listener.try_recv().into_iter().map(|(position, result)| (position, result.status)).collect()
     }
 
@@ -283,7 +283,7 @@ mod tests {
         let first = board.listen(&[decision(1), decision(2), (id(2), Milestone::End), decision(1)]);
         let second = board.listen(&[decision(2), decision(3)]);
         board.deliver(vec![(Milestone::Decision, id(2), result(7)), (Milestone::Decision, id(9), result(8))]);
-        assert_eq!((received(&first), received(&second)), (vec![(1, 7)], vec![(0, 7)]));
+        assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
         let third = board.listen(&[decision(2), decision(1)]);
         drop(first);
@@ -292,9 +292,9 @@ mod tests {
         deliver_one(Milestone::Decision, 1, 5);
         deliver_one(Milestone::End, 2, 6);
         deliver_one(Milestone::Decision, 2, 0);
-        assert_eq!((received(&second), received(&third)), (vec![], vec![(1, 5), (0, 0)]));
+        assert_eq!((received_outcomes(&second), received_outcomes(&third)), (vec![], vec![(1, 5), (0, 0)]));
         drop((second, third));
-        let waiting = locked(&board.waiting);
+        let waiting = lock_ignoring_poison(&board.waiting);
         assert!(waiting.index.is_empty() && waiting.inboxes.is_empty(), "no listener remains");
     }
 
@@ -304,18 +304,18 @@ mod tests {
         let milestones = vec![(hold, Milestone::Decision); 8_189];
         let listeners =
             [board.listen(&milestones), board.listen(&milestones[..3]), board.listen(&milestones)];
-        assert_eq!(locked(&board.waiting).index.len(), 1);
+        assert_eq!(lock_ignoring_poison(&board.waiting).index.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
         board.deliver(vec![(Milestone::End, hold, result(1)), (Milestone::Decision, hold, result(7))]);
         let sorted_results = |listener| {
-            let mut results = received(listener);
+            let mut results = received_outcomes(listener);
             results.sort_unstable();
             results
         };
         assert_eq!(sorted_results(&second), [(0, 7), (1, 7), (2, 7)]);
         assert_eq!(sorted_results(&third), (0..8_189).map(|position| (position, 7)).collect::<Vec<_>>());
-        assert!(locked(&board.waiting).index.is_empty());
+        assert!(lock_ignoring_poison(&board.waiting).index.is_empty());
     }
 }

@@ -251,7 +251,7 @@ fn plain(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfe
     }
 }
 
-fn flagged(flags: TransferFlags, transfer: Transfer) -> Transfer {
+fn with_flags(flags: TransferFlags, transfer: Transfer) -> Transfer {
     Transfer { flags, ..transfer }
 }
 
@@ -281,7 +281,7 @@ fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
     let transfer = plain(id, customer(source, payer), customer(target, payee), amount);
     let reserves = flags.contains(TransferFlags::PENDING);
     let timeout = TimeoutSeconds::new(if reserves { next_random(seed) % 3 } else { 0 });
-    (source, target, Transfer { timeout, ..flagged(flags, transfer) })
+    (source, target, Transfer { timeout, ..with_flags(flags, transfer) })
 }
 
 fn run_scenario(mut seed: u64) {
@@ -330,7 +330,7 @@ fn run_scenario(mut seed: u64) {
                     pending_id: transfer.id,
                     ..plain(end_id, transfer.debit_account_id, credit, amount)
                 };
-                environment.out(source, &[flagged(flags, end)]);
+                environment.out(source, &[with_flags(flags, end)]);
             }
             4 => environment.deliver_late(next_random(&mut seed) as usize),
             5 => {
@@ -356,7 +356,7 @@ fn run_scenario(mut seed: u64) {
             end_id += 1;
             let void =
                 Transfer { pending_id: transfer.id, id: TransferId::new(end_id), ..Transfer::default() };
-            let results = environment.out(source, &[flagged(TransferFlags::VOID_PENDING_TRANSFER, void)]);
+            let results = environment.out(source, &[with_flags(TransferFlags::VOID_PENDING_TRANSFER, void)]);
             assert!(matches!(results[0].0, Status::Created | Status::PendingTransferExpired), "{results:?}");
         }
     }
@@ -400,7 +400,7 @@ fn rejections_match_local_statuses_and_are_final() {
             Status::TimeoutReservedForPendingTransfer,
         ),
         (
-            flagged(TransferFlags::CLOSING_DEBIT, plain(107, anna, bea, 1)),
+            with_flags(TransferFlags::CLOSING_DEBIT, plain(107, anna, bea, 1)),
             Status::ClosingTransferMustBePending,
         ),
         (Transfer { ledger: LedgerCode::ZERO, ..plain(108, anna, bea, 1) }, Status::LedgerMustNotBeZero),
@@ -445,9 +445,9 @@ fn rejections_match_local_statuses_and_are_final() {
 fn reservation_is_held_and_ended_on_both_shards() {
     let mut environment = Environment::new();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let pending = flagged(TransferFlags::PENDING, plain(1, anna, bea, 400));
+    let pending = with_flags(TransferFlags::PENDING, plain(1, anna, bea, 400));
     let end = |id, flags, amount| {
-        flagged(flags, Transfer { pending_id: TransferId::new(1), ..plain(id, anna, bea, amount) })
+        with_flags(flags, Transfer { pending_id: TransferId::new(1), ..plain(id, anna, bea, amount) })
     };
     // A post in the same batch as its reservation waits for it.
     let post = end(2, TransferFlags::POST_PENDING_TRANSFER, 150);
@@ -485,11 +485,11 @@ fn reservation_is_held_and_ended_on_both_shards() {
 fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let mut environment = Environment::new();
     let hold = steps::mark_cross_shard(
-        &flagged(TransferFlags::PENDING, plain(900, customer(1, 0), customer(2, 0), 100)),
+        &with_flags(TransferFlags::PENDING, plain(900, customer(1, 0), customer(2, 0), 100)),
         2,
     );
     let unfunded = steps::mark_cross_shard(
-        &flagged(TransferFlags::PENDING, plain(910, customer(1, 0), customer(2, 0), 100_000)),
+        &with_flags(TransferFlags::PENDING, plain(910, customer(1, 0), customer(2, 0), 100_000)),
         2,
     );
     let end = |id, pending_id| Transfer {
@@ -525,12 +525,12 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
 fn balancing_transfer_is_limited_by_both_sides() {
     let mut environment = Environment::new();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let all = flagged(TransferFlags::BALANCING_DEBIT, plain(1, anna, bea, u128::MAX));
+    let all = with_flags(TransferFlags::BALANCING_DEBIT, plain(1, anna, bea, u128::MAX));
     assert_eq!(run_to_decision(&mut environment, 1, 2, all), Status::Created);
     assert_eq!(environment.shard_books(1).shard().book().account(anna).unwrap().debits_posted.get(), 1_000);
     // Bea has 2,000 in credits and no debits, so a balancing credit moves nothing.
     let carla = customer(1, 1);
-    let none = flagged(TransferFlags::BALANCING_CREDIT, plain(2, carla, bea, 300));
+    let none = with_flags(TransferFlags::BALANCING_CREDIT, plain(2, carla, bea, 300));
     assert_eq!(run_to_decision(&mut environment, 1, 2, none), Status::Created);
     let account = environment.shard_books(1).shard().book().account(carla).unwrap();
     assert_eq!((account.debits_posted.get(), account.debits_pending.get()), (0, 0));
@@ -541,7 +541,8 @@ fn balancing_transfer_is_limited_by_both_sides() {
 fn table_round_trips_through_pages() {
     let mut environment = Environment::new();
     for id in 0..900_u128 {
-        let transfer = flagged(TransferFlags::PENDING, plain(1_000 + id, customer(1, 0), customer(2, 0), 1));
+        let transfer =
+            with_flags(TransferFlags::PENDING, plain(1_000 + id, customer(1, 0), customer(2, 0), 1));
         let transfer = Transfer { timeout: TimeoutSeconds::new(u32::try_from(id).unwrap()), ..transfer };
         environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]);
         if id.is_multiple_of(2) {
@@ -584,12 +585,12 @@ fn payment_completes_when_step_ids_are_taken() {
     let rejected = run_to_decision(&mut environment, 1, 2, plain(72, anna, bea, 10));
     assert!(rejected.means_id_is_used(), "{rejected}");
     // The ids are taken while the reservation is open.
-    let pending = flagged(TransferFlags::PENDING, plain(73, anna, bea, 400));
+    let pending = with_flags(TransferFlags::PENDING, plain(73, anna, bea, 400));
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
     occupy_step_ids(&mut environment, 1, 73, Step::Settle);
     occupy_step_ids(&mut environment, 2, 73, Step::LegEnd);
     let post = Transfer { pending_id: TransferId::new(73), ..plain(74, anna, bea, 150) };
-    environment.out(1, &[flagged(TransferFlags::POST_PENDING_TRANSFER, post)]);
+    environment.out(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
     environment.settle();
     let account = |shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
     let (payer, payee) = (account(1, anna), account(2, bea));

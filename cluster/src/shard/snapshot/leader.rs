@@ -63,7 +63,7 @@ pub(crate) struct SnapshotLeader {
     state: Arc<Mutex<SnapshotState>>,
 }
 
-fn superseded() -> ServeError {
+fn superseded_error() -> ServeError {
     ServeError::Rejected(
         "this snapshot is no longer being taken on this node: another one was requested, or the \
          leader changed"
@@ -117,11 +117,12 @@ impl SnapshotLeader {
                 };
                 let term = pause.map(|pause| pause.term);
                 if confirmed.is_err() || !status.is_leader || term != Some(status.term) {
-                    return Err(superseded());
+                    return Err(superseded_error());
                 }
             }
             PictureMove::Finish => {
-                let cut = wait_until_complete(self.stage_of(request.picture).ok_or_else(superseded)?).await?;
+                let cut =
+                    wait_until_complete(self.stage_of(request.picture).ok_or_else(superseded_error)?).await?;
                 return Ok(Bytes::from(cut.encode_to_vec()));
             }
         }
@@ -140,7 +141,7 @@ impl SnapshotLeader {
             (pause.is_some_and(|pause| pause.snapshot == snapshot), state.last_resumed == snapshot)
         };
         if is_paused || has_resumed {
-            return if is_paused { Ok(()) } else { Err(superseded()) };
+            return if is_paused { Ok(()) } else { Err(superseded_error()) };
         }
         // Another snapshot's pause expires by itself if it is abandoned.
         let acquired = tokio::time::timeout(STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
@@ -161,7 +162,7 @@ impl SnapshotLeader {
         if self.stage_of(snapshot).is_some() {
             return Ok(());
         }
-        let paused_at = self.state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded)?;
+        let paused_at = self.state().pause.as_ref().map(|pause| pause.from).ok_or_else(superseded_error)?;
         let from = group.read_index().await?.max(paused_at);
         #[cfg(feature = "planted")]
         let from = if mutations::is_injected(Bug::InconsistentBackup) { 0 } else { from };
@@ -169,7 +170,7 @@ impl SnapshotLeader {
         let mut state = self.state();
         // A checkpoint that starts after the other shards have resumed would be inconsistent with theirs.
         if state.pause.as_ref().is_none_or(|pause| pause.snapshot != snapshot) {
-            return Err(superseded());
+            return Err(superseded_error());
         }
         state.retained = Some(TakenSnapshot { snapshot, stage, accessed_at: Instant::now() });
         tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot));
@@ -181,10 +182,10 @@ impl SnapshotLeader {
         &self,
         request: wire::BackupPieceRequest,
     ) -> Result<impl FnOnce() -> io::Result<wire::BackupPiece> + Send + 'static, ServeError> {
-        let stage = self.stage_of(request.picture).ok_or_else(superseded)?;
+        let stage = self.stage_of(request.picture).ok_or_else(superseded_error)?;
         let snapshot: Arc<Snapshot> = match &*stage.borrow() {
             Stage::Complete(snapshot, _cut) => snapshot.clone(),
-            Stage::Requested | Stage::Started => return Err(superseded()),
+            Stage::Requested | Stage::Started => return Err(superseded_error()),
         };
         let selector = request
             .what
@@ -208,7 +209,7 @@ async fn start_checkpoint(
         group.trigger_snapshot().await?;
         let started = stage.wait_for(|stage| !matches!(stage, Stage::Requested));
         if let Ok(Err(_closed)) = tokio::time::timeout(RETRY_INTERVAL, started).await {
-            return Err(superseded());
+            return Err(superseded_error());
         }
     }
 }
@@ -218,7 +219,7 @@ async fn wait_until_complete(mut stage: watch::Receiver<Stage>) -> Result<Arc<wi
         if let Stage::Complete(_, cut) = &*stage.borrow_and_update() {
             return Ok(cut.clone());
         }
-        stage.changed().await.map_err(|_closed| superseded())?;
+        stage.changed().await.map_err(|_closed| superseded_error())?;
     }
 }
 

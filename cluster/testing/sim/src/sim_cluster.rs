@@ -181,7 +181,7 @@ pub struct SiteArchives {
     pub followed: Option<MemoryDisk>,
 }
 
-fn shared(disk: &MemoryDisk) -> Arc<dyn Disk> {
+fn share_disk(disk: &MemoryDisk) -> Arc<dyn Disk> {
     Arc::new(disk.clone())
 }
 
@@ -328,8 +328,8 @@ impl SimCluster {
             clock: host.clock.clone(),
             listener: ClientListener::InProcess,
             indexes: None,
-            archive: self.archives.own.as_ref().map(shared),
-            followed_archive: self.archives.followed.as_ref().map(shared),
+            archive: self.archives.own.as_ref().map(share_disk),
+            followed_archive: self.archives.followed.as_ref().map(share_disk),
             observer: Some(self.log_record.clone()),
             release: host.release,
         };

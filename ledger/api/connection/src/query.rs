@@ -55,7 +55,7 @@ queries! {
     Positions positions(ids: Vec<AccountId>) -> Vec<Option<Position>>;
     /// Transfers of any age, in the order of the ids.
     Transfers transfers(ids: Vec<TransferId>) -> Vec<Option<Transfer>>;
-    /// The results of a [`Report`]. [`run_report`](#method.ask) returns them typed.
+    /// The results of a [`Report`]. [`run_report`](#method.run_report) returns them typed.
     Report report(asked: Report) -> ReportResults;
     /// The amounts moved by the given events of a loan.
     Moved moved(loan: LoanId, events: Vec<u128>) -> LoanEventAmounts;

@@ -35,7 +35,7 @@ pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
         limit: amount("limit")?,
         annual_rate: fields.optional("annual_rate", percent)?,
         periods: fields.optional("periods", integer)?,
-        shared: fields.optional("shared", shared)?.unwrap_or_default(),
+        shared: fields.optional("shared", parse_shared_records)?.unwrap_or_default(),
         sandbox: fields.optional("sandbox", sandbox)?,
     })
 }
@@ -70,7 +70,7 @@ fn score(json: &Json, path: &Path) -> Result<Score, FieldError> {
     digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
-fn shared(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, FieldError> {
+fn parse_shared_records(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, FieldError> {
     let records = list(json, path)?;
     if records.len() > SHARED_MAX {
         return Err(path.error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len())));

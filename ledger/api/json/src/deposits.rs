@@ -97,7 +97,8 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
     let (posting, year_ends_in) = posting.unzip();
     let overdraft = fields.optional("overdraft", |json, path| overdraft(json, path, currency))?;
     let (overdraft, charged_overdraft) = overdraft.unzip();
-    let (early, held_rates) = fields.optional("early", |json, path| early(json, path, currency))?.unzip();
+    let (early, held_rates) =
+        fields.optional("early", |json, path| parse_early_withdrawal(json, path, currency))?.unzip();
     let taxes = fields.optional("withholding", |json, path| withholdings(json, path, currency, rounding))?;
     let mut taxes = taxes.unwrap_or_default().into_iter();
     let rates = rates(fields, currency)?;
@@ -366,7 +367,11 @@ fn held_rates(json: &Json, path: &Path) -> Result<Vec<HeldRate>, FieldError> {
 }
 
 /// Parses the early withdrawal terms and the rates by holding period.
-fn early(json: &Json, path: &Path, currency: Currency) -> Result<(Early, Vec<HeldRate>), FieldError> {
+fn parse_early_withdrawal(
+    json: &Json,
+    path: &Path,
+    currency: Currency,
+) -> Result<(Early, Vec<HeldRate>), FieldError> {
     let fields = Fields::of(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
     let mut held_rates = fields.optional("held_rates", held_rates)?.unwrap_or_default();
     held_rates.sort_by_key(|held| held.months);

@@ -53,7 +53,7 @@ fn struct_reader(area: &str) -> Option<&'static str> {
 }
 
 /// Returns the arguments that a pattern prints, as opposed to those that only select a variant.
-fn printed<'s>(pattern: &Pattern<&'s str>) -> BTreeSet<&'s str> {
+fn printed_arguments<'s>(pattern: &Pattern<&'s str>) -> BTreeSet<&'s str> {
     let is_inline = |element: &&PatternElement<&str>| {
         matches!(element, PatternElement::Placeable { expression: Expression::Inline(_) })
     };
@@ -122,7 +122,9 @@ fn every_language_has_every_id_with_the_same_arguments() {
     let messages = |language, area: &str| -> BTreeMap<String, [BTreeSet<&str>; 2]> {
         let patterns = files_of(language).filter(|file| file.area == area).flat_map(CatalogueFile::patterns);
         patterns
-            .map(|(id, pattern)| (id, [pattern_variables(pattern).into_iter().collect(), printed(pattern)]))
+            .map(|(id, pattern)| {
+                (id, [pattern_variables(pattern).into_iter().collect(), printed_arguments(pattern)])
+            })
             .collect()
     };
     for area in files().iter().map(|file| file.area).collect::<BTreeSet<_>>() {

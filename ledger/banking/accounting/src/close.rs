@@ -97,7 +97,7 @@ pub fn plan(
         transfers: Vec::new(),
         changed_ledgers: BTreeSet::new(),
     };
-    let retained = retained(books, chart)?;
+    let retained = retained_earnings_account(books, chart)?;
     let mut all = year_activity(books, chart, year, &retained)?;
     closing.load_prior_transfers(books, &mut all)?;
     for activity in &all {
@@ -174,7 +174,7 @@ fn is_result(chart: &Chart, source: BalanceSource) -> Result<bool, AccountingErr
 }
 
 /// Returns the retained earnings account: the bank's existing account with that code, or a new one to create.
-fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingError> {
+fn retained_earnings_account(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingError> {
     let (ledger, code) = (chart.currency.number(), chart.retained_code());
     let default_account = internal::retained(chart.currency, code);
     let found = accounts(books, ledger, code)?;

@@ -190,12 +190,12 @@ pub fn revaluation(
             position.position.include(&earned.amount);
             position.equivalent.include(&earned.value.reversed());
         }
-        all.push(revalued(position, rates, (day, is_closed))?);
+        all.push(revalue_position(position, rates, (day, is_closed))?);
     }
     Ok(all)
 }
 
-fn revalued(
+fn revalue_position(
     position: CurrencyPosition,
     rates: &Rates,
     (day, is_closed): (Day, bool),

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// The name of the settings file.
 const FILE: &str = "paper.toml";
-/// The environment variable that names a settings file elsewhere.
+/// The environment variable that names a settings file override_path.
 const FILE_VARIABLE: &str = "FEN_PAPER_CONFIG";
 
 /// Settings for outgoing mail.
@@ -69,8 +69,8 @@ impl DocumentSettings {
     /// # Errors
     /// See [`DocumentSettings::read`].
     pub fn read_from_dir(files: &Path) -> Result<Self, DocumentError> {
-        let elsewhere = std::env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty());
-        Self::read(&elsewhere.map_or_else(|| files.join(FILE), PathBuf::from))
+        let override_path = std::env::var_os(FILE_VARIABLE).filter(|file| !file.is_empty());
+        Self::read(&override_path.map_or_else(|| files.join(FILE), PathBuf::from))
     }
 
     /// Returns the default document language.

@@ -119,7 +119,7 @@ impl BalanceChecker {
         running_order(opening, &printed, self.rounding)
     }
 
-    fn running(&mut self, account: u32) -> &mut RunningTotals {
+    fn running_totals(&mut self, account: u32) -> &mut RunningTotals {
         let index = account as usize;
         if index >= self.running.len() {
             self.running.resize(index + 1, RunningTotals::default());
@@ -133,13 +133,13 @@ impl BalanceChecker {
             (OpeningRule::FromTheFirstRow, Some(balance)) => balance - row.amount,
             (OpeningRule::FromTheFirstRow, None) | (OpeningRule::Zero, _) => 0,
         };
-        self.running(row.account).printed.unwrap_or(opening)
+        self.running_totals(row.account).printed.unwrap_or(opening)
     }
 
     fn check_row(&mut self, row: ResolvedRow) -> CheckedRow {
         let expected = self.balance_before(&row) + row.amount;
         let comparison = row.balance.map(|balance| agreement(expected - balance, self.rounding));
-        let running = self.running(row.account);
+        let running = self.running_totals(row.account);
         let has_previous_balance = running.printed.is_some();
         running.printed = Some(row.balance.unwrap_or(expected));
         running.sum += row.amount;

@@ -258,7 +258,7 @@ impl KeyFormat {
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
         Key {
             text: normalized.join(&KEY_SEPARATOR.to_string()).into(),
-            raw: join_variant(&cells, KeyCell::differing),
+            raw: join_variant(&cells, KeyCell::differing_value),
             alternatives: others.join(&TEXT_SEPARATOR.to_string()).into(),
         }
     }
@@ -310,7 +310,7 @@ struct KeyCell<'r> {
 }
 
 impl KeyCell<'_> {
-    fn differing(&self) -> Option<&str> {
+    fn differing_value(&self) -> Option<&str> {
         (self.raw != self.normalized).then_some(self.raw)
     }
 

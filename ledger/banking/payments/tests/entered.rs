@@ -33,7 +33,7 @@ impl Bank {
         Self { ledger, directory: tempfile::tempdir().unwrap(), today: Day::parse("2026-12-11").unwrap() }
     }
 
-    fn connected(&self) -> ConnectedLedger<&dyn Connection> {
+    fn connected_ledger(&self) -> ConnectedLedger<&dyn Connection> {
         ConnectedLedger(&self.ledger)
     }
 
@@ -50,16 +50,18 @@ impl Bank {
             only_new: false,
         };
         let (file_store, rules) = (FileStore::new(self.directory.path().join("files")), Rules::default());
-        let inspection = file_store.store(&self.connected(), &path, (&rules, ""), &submission, &mut |_| {});
+        let inspection =
+            file_store.store(&self.connected_ledger(), &path, (&rules, ""), &submission, &mut |_| {});
         let mut file = inspection.unwrap().file;
         declare(&mut file);
-        let entry = self.connected().registry(&BatchOrder::Enter(Box::new(file))).unwrap().entry.unwrap();
+        let entry =
+            self.connected_ledger().registry(&BatchOrder::Enter(Box::new(file))).unwrap().entry.unwrap();
         (file_store.find(&entry).unwrap(), *entry)
     }
 
     /// Executes the file. Returns the amount paid and the result of the run.
     fn pay(&self, (stored, entry): &(StoredFile, BatchEntry)) -> (u128, Result<BatchState, String>) {
-        let result = stored.execute(&self.connected(), entry, self.today, &mut |_| {});
+        let result = stored.execute(&self.connected_ledger(), entry, self.today, &mut |_| {});
         let connection: &dyn Connection = &self.ledger;
         let payee = connection.accounts(vec![AccountId::new(2)]).unwrap()[0].unwrap();
         (payee.credits_posted.get(), result.map(|result| result.state).map_err(|error| error.to_string()))

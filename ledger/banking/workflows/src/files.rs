@@ -282,7 +282,7 @@ impl<'b> PaymentFiles<'b> {
             check_first_date(&inspection, submission.now.0)?;
         }
         let mut check = Check::of(inspection, loaded_rules, &submission);
-        if let Some(known) = self.registered(&check.inspection.file)? {
+        if let Some(known) = self.registry_entry(&check.inspection.file)? {
             if !known.file.is_same_as(&check.inspection.file) {
                 return Err(FileStoreError::Rejected(content_mismatch(&check.inspection, &known)).into());
             }
@@ -334,7 +334,7 @@ impl<'b> PaymentFiles<'b> {
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
         let mut on_progress = |bytes| self.notify(FileEvent::Read(bytes));
         let inspection = self.store.store(&self.books, path, rules, &submission, &mut on_progress)?;
-        let known = self.registered(&inspection.file)?;
+        let known = self.registry_entry(&inspection.file)?;
         let is_new = known.is_none();
         if let (true, Err(error)) = (is_new, check_first_date(&inspection, submission.now.0)) {
             self.store.remove(&inspection.file)?;
@@ -363,7 +363,7 @@ impl<'b> PaymentFiles<'b> {
                 Ok(SubmittedFile { entry, inspection, rescheduled, is_new, skipped })
             }
             Err(FilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
-                let known = self.registered(&inspection.file)?.ok_or(FilesError::Unknown)?;
+                let known = self.registry_entry(&inspection.file)?.ok_or(FilesError::Unknown)?;
                 Err(FileStoreError::Rejected(content_mismatch(&inspection, &known)).into())
             }
             Err(error) => Err(error),
@@ -414,7 +414,7 @@ impl<'b> PaymentFiles<'b> {
         Ok(found)
     }
 
-    fn registered(&self, file: &BatchFile) -> Result<Option<BatchEntry>, FilesError> {
+    fn registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, FilesError> {
         let entries = self.by_message_id(Some(&file.message_id))?;
         Ok(entries.into_iter().find(|entry| entry.file.key == file.key))
     }
@@ -452,7 +452,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn reload(&self, entry: &BatchEntry) -> Result<BatchEntry, FilesError> {
-        self.registered(&entry.file)?.ok_or(FilesError::Unknown)
+        self.registry_entry(&entry.file)?.ok_or(FilesError::Unknown)
     }
 
     /// Sends a command about a file to the registry.

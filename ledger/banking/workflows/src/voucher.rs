@@ -127,7 +127,7 @@ pub fn reverse(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome
 }
 
 /// Returns the ids of the vouchers that were booked in a period.
-fn booked(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<u128>, ConnectionError> {
+fn booked_voucher_ids(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<u128>, ConnectionError> {
     let code = Bounds::only(Code::new(VOUCHER_CODE));
     let search = TransferSearch { code, limit: FOUND_MAX, ..TransferSearch::default() };
     let period =
@@ -158,7 +158,7 @@ pub fn list(
     first: Day,
     last: Day,
 ) -> Result<Vec<PostedVoucher>, OrderError> {
-    let ids = if first <= last { booked(books, first, last)? } else { Vec::new() };
+    let ids = if first <= last { booked_voucher_ids(books, first, last)? } else { Vec::new() };
     if ids.is_empty() {
         return Ok(Vec::new());
     }

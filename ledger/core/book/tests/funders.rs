@@ -18,7 +18,7 @@ use world::{CASH, CNY, MICROLOAN, World, microloan, percent};
 
 const FUNDER: Role = Role::Funder0;
 
-fn funded(behaviour: Behaviour) -> World {
+fn world_with_funders(behaviour: Behaviour) -> World {
     let funders = vec![Funder { id: 1, share: percent("50") }];
     let mut fixture = World::new(&Product { funders, ..microloan() });
     fixture.book.set_behaviour(behaviour);
@@ -50,7 +50,7 @@ fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u12
 
 #[test]
 fn only_the_banks_share_of_interest_is_income() {
-    let mut fixture = funded(Behaviour::FIFTH);
+    let mut fixture = world_with_funders(Behaviour::FIFTH);
     fixture.day_end("2018-09-20");
     assert_eq!(
         (fixture.control_balance(Role::InterestAccrued), fixture.control_balance(Role::InterestIncome)),
@@ -73,7 +73,7 @@ fn only_the_banks_share_of_interest_is_income() {
 
 #[test]
 fn funder_loses_principal_but_not_unpaid_interest() {
-    let mut fixture = funded(Behaviour::FIFTH);
+    let mut fixture = world_with_funders(Behaviour::FIFTH);
     fixture.day_end("2018-10-10");
     assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), 500_000);
@@ -92,7 +92,7 @@ fn funder_loses_principal_but_not_unpaid_interest() {
 
 #[test]
 fn funder_balance_is_settled_by_transfers() {
-    let mut fixture = funded(Behaviour::FIFTH);
+    let mut fixture = world_with_funders(Behaviour::FIFTH);
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(
         pay(&mut fixture, (CASH, funder), 500_000),
@@ -122,7 +122,7 @@ fn funder_balance_is_settled_by_transfers() {
 
 #[test]
 fn existing_loans_use_new_sharing_rule_from_next_day() {
-    let mut fixture = funded(Behaviour::FOURTH);
+    let mut fixture = world_with_funders(Behaviour::FOURTH);
     fixture.day_end("2018-10-10");
     assert_eq!(
         (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),

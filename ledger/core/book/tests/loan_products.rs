@@ -23,13 +23,13 @@ fn lend(product: &Product, rate: Rate) -> LoanStatus {
     World::new(product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)))
 }
 
-fn banded(min: &str, max: &str, rate_per: Option<RateBasis>) -> Product {
+fn product_with_band(min: &str, max: &str, rate_per: Option<RateBasis>) -> Product {
     Product { rate: Band { min: Some(percent(min)), max: Some(percent(max)) }, rate_per, ..microloan() }
 }
 
 #[test]
 fn rate_band_applies_to_annual_and_daily_rates() {
-    let by_year = banded("4", "24", Some(RateBasis::Annual));
+    let by_year = product_with_band("4", "24", Some(RateBasis::Annual));
     for (rate, status) in [
         (Rate::annual(percent("24")), LoanStatus::Created),
         (Rate::annual(percent("24.01")), LoanStatus::RateOutsideProduct),
@@ -41,7 +41,7 @@ fn rate_band_applies_to_annual_and_daily_rates() {
     ] {
         assert_eq!(lend(&by_year, rate), status, "{rate:?}");
     }
-    let by_day = banded("0.02", "0.05", Some(RateBasis::Daily));
+    let by_day = product_with_band("0.02", "0.05", Some(RateBasis::Daily));
     assert_eq!(lend(&by_day, Rate::annual(percent("0.05"))), LoanStatus::RateOutsideProduct);
     assert_eq!(lend(&by_day, Rate::annual(percent("18.25"))), LoanStatus::Created);
     assert_eq!(lend(&by_day, Rate::annual(percent("18.26"))), LoanStatus::RateOutsideProduct);
@@ -102,7 +102,7 @@ fn loan_cannot_override_a_fixed_instalment_count() {
 
 #[test]
 fn band_without_basis_compares_the_raw_rate_as_released() {
-    let bare = banded("4", "24", None);
+    let bare = product_with_band("4", "24", None);
     assert_eq!(lend(&bare, Rate::daily(percent("12"))), LoanStatus::Created);
     assert_eq!(lend(&bare, Rate::annual(percent("3"))), LoanStatus::RateOutsideProduct);
 }
@@ -114,7 +114,8 @@ fn fixed_rate_must_be_within_the_band_on_the_same_basis() {
         day_count: Some(DayCount::Actual360),
         ..microloan().terms
     };
-    let with_max = |max: &str| Product { terms: terms.clone(), ..banded("4", max, Some(RateBasis::Annual)) };
+    let with_max =
+        |max: &str| Product { terms: terms.clone(), ..product_with_band("4", max, Some(RateBasis::Annual)) };
     assert_eq!(with_max("18").first_contradiction(), None, "360 days at 0.05 %");
     assert_eq!(with_max("17.99").first_contradiction(), Some(ProductStatus::RateOutsideBand));
 }
@@ -125,11 +126,11 @@ fn bytes(product: &Product) -> Vec<u8> {
 
 #[test]
 fn product_without_newer_fields_encodes_as_in_first_release() {
-    let plain = bytes(&banded("4", "24", None));
+    let plain = bytes(&product_with_band("4", "24", None));
     assert_eq!(plain.last(), Some(&0), "the last field in the first release is collects_in_full");
-    let in_full = Product { collects_in_full: true, ..banded("4", "24", None) };
+    let in_full = Product { collects_in_full: true, ..product_with_band("4", "24", None) };
     assert_eq!(bytes(&in_full).last(), Some(&1));
-    let with_basis = bytes(&banded("4", "24", Some(RateBasis::Annual)));
+    let with_basis = bytes(&product_with_band("4", "24", Some(RateBasis::Annual)));
     assert_eq!(with_basis[..plain.len() - 1], plain[..plain.len() - 1]);
     assert_eq!(
         with_basis[plain.len() - 1..],

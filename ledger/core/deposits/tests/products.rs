@@ -10,7 +10,7 @@ use common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
-fn early(method: EarlyWay) -> Early {
+fn early_withdrawal(method: EarlyWay) -> Early {
     Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
@@ -39,7 +39,7 @@ fn withdrawing_interest_leaves_the_principal_unchanged() {
 
 #[test]
 fn withdrawing_term_deposit_interest_is_not_an_early_withdrawal() {
-    let other = Early { annual_rate: Some(rate("0.05")), ..early(EarlyWay::OtherRate) };
+    let other = Early { annual_rate: Some(rate("0.05")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         early: Some(other),
@@ -177,7 +177,7 @@ fn early_withdrawal_pays_the_rate_for_the_time_held() {
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         day_count: Counting::Months,
-        early: Some(early(EarlyWay::RateOfTimeHeld)),
+        early: Some(early_withdrawal(EarlyWay::RateOfTimeHeld)),
         held_rates: vec![held(3, "1.2"), held(6, "2.4")],
         ..simple("3.6")
     };
@@ -206,7 +206,7 @@ fn introductory_rate_applies_in_the_first_months() {
 
 #[test]
 fn partial_early_withdrawal_is_calculated_separately() {
-    let other = Early { annual_rate: Some(rate("1")), ..early(EarlyWay::OtherRate) };
+    let other = Early { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         term: Some(Term::Months(36)),
         day_count: Counting::Months,

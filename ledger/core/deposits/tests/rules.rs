@@ -9,7 +9,7 @@ use common::*;
 use fen_deposits::*;
 use fen_terms::{DayCount, Money};
 
-fn early(method: EarlyWay) -> Early {
+fn early_withdrawal(method: EarlyWay) -> Early {
     Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
@@ -22,7 +22,7 @@ fn partial_early_withdrawal_leaves_the_rest_unchanged() {
     let withdrawal = Early {
         annual_rate: Some(rate("0.36")),
         part: Some(Money::new(400_000)),
-        ..early(EarlyWay::OtherRate)
+        ..early_withdrawal(EarlyWay::OtherRate)
     };
     let terms = DepositTerms { early: Some(withdrawal), ..certificate(12, "3") };
     let mut deposit = deposit(&[("2025-01-15", "10000")], "2025-01-15", "2026-01-15", &terms);
@@ -40,7 +40,7 @@ fn partial_early_withdrawal_leaves_the_rest_unchanged() {
 
 #[test]
 fn early_withdrawal_claws_back_paid_interest() {
-    let other = Early { annual_rate: Some(rate("1")), ..early(EarlyWay::OtherRate) };
+    let other = Early { annual_rate: Some(rate("1")), ..early_withdrawal(EarlyWay::OtherRate) };
     let terms = DepositTerms {
         early: Some(other),
         posting: every(PostingEvery::Year),
@@ -188,7 +188,7 @@ fn an_overdraft_has_a_free_part_and_its_own_posting() {
 
 #[test]
 fn withdrawal_without_notice_forfeits_days_of_interest() {
-    let forfeit = Early { days: 90, ..early(EarlyWay::LostDays) };
+    let forfeit = Early { days: 90, ..early_withdrawal(EarlyWay::LostDays) };
     let terms = DepositTerms { early: Some(forfeit), posting: every(PostingEvery::Year), ..simple("3.65") };
     let movements = [("2025-01-01", "10000"), ("2025-07-20", "-1000")];
     assert_eq!(

@@ -57,20 +57,20 @@ pub struct Lookup {
     update_lock: Mutex<()>,
 }
 
-fn broken(reason: &dyn Display) -> BrokenIndex {
+fn broken_index(reason: &dyn Display) -> BrokenIndex {
     BrokenIndex(Arc::from(reason.to_string()))
 }
 
 fn file_error(path: &Path, error: &io::Error) -> BrokenIndex {
-    broken(&format!("{}: {error}", path.display()))
+    broken_index(&format!("{}: {error}", path.display()))
 }
 
 /// Calls into sled, treating a panic like an error.
 fn catch_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenIndex> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(error)) => Err(broken(&error)),
-        Err(_panic) => Err(broken(&"its files are corrupt")),
+        Ok(Err(error)) => Err(broken_index(&error)),
+        Err(_panic) => Err(broken_index(&"its files are corrupt")),
     }
 }
 
@@ -100,7 +100,7 @@ impl OpenIndex {
     fn read_lists(mut self) -> Result<Self, BrokenIndex> {
         for indexed in &mut self.kinds {
             if let Some(list) = catch_sled(|| indexed.tree.get(LIST_KEY))? {
-                let runs = read_list(&list).ok_or_else(|| broken(&"its run list is corrupt"))?;
+                let runs = read_list(&list).ok_or_else(|| broken_index(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
             indexed.prepare_directory().map_err(|error| file_error(&indexed.files, &error))?;
@@ -166,10 +166,10 @@ fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), Inde
     let units = source.units().map_err(|error| source_error(&error))?;
     for run in runs {
         if run.last >= units {
-            return Err(broken(&"it covers more units than the source has").into());
+            return Err(broken_index(&"it covers more units than the source has").into());
         }
         if source_fingerprint(source, run.first..run.last + 1)?.is_some_and(|name| name != run.source) {
-            return Err(broken(&"it was built from a different ledger").into());
+            return Err(broken_index(&"it was built from a different ledger").into());
         }
     }
     Ok(())
@@ -179,7 +179,7 @@ fn source_error(error: &dyn Display) -> IndexUpdateError {
     IndexUpdateError::Source(Arc::from(error.to_string()))
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -205,7 +205,7 @@ impl Lookup {
     }
 
     fn open(&self) -> Result<Option<OpenIndex>, BrokenIndex> {
-        match &*locked(&self.state) {
+        match &*lock_ignoring_poison(&self.state) {
             IndexState::Closed => Ok(None),
             IndexState::Open(open) => Ok(Some(OpenIndex::clone(open))),
             IndexState::Broken(reason) => Err(reason.clone()),
@@ -214,7 +214,7 @@ impl Lookup {
 
     /// Marks the index as broken. Until it is rebuilt, queries fall back to a full scan.
     fn mark_broken(&self, reason: BrokenIndex) -> BrokenIndex {
-        let mut state = locked(&self.state);
+        let mut state = lock_ignoring_poison(&self.state);
         let previous = std::mem::replace(&mut *state, IndexState::Broken(reason.clone()));
         drop(state);
         // sled may panic again when it is closed.
@@ -224,7 +224,7 @@ impl Lookup {
 
     /// Returns the number of leading positions that are indexed.
     pub fn covered(&self, kind: IndexKind) -> u64 {
-        match &*locked(&self.state) {
+        match &*lock_ignoring_poison(&self.state) {
             IndexState::Open(open) => covered(open.kinds[kind_index(kind)].queryable_runs()),
             IndexState::Closed | IndexState::Broken(_) => 0,
         }
@@ -259,7 +259,7 @@ impl Lookup {
         source: &S,
         should_continue: &dyn Fn() -> bool,
     ) -> Result<(), IndexUpdateError> {
-        let _guard = locked(&self.update_lock);
+        let _guard = lock_ignoring_poison(&self.update_lock);
         let result = self.feed_all(kind, source, should_continue);
         if let Err(IndexUpdateError::Broken(reason)) = &result {
             self.mark_broken(reason.clone());
@@ -353,7 +353,7 @@ impl Lookup {
     }
 
     fn publish(&self, kind: IndexKind, indexed: &KindIndex) {
-        if let IndexState::Open(open) = &mut *locked(&self.state) {
+        if let IndexState::Open(open) = &mut *lock_ignoring_poison(&self.state) {
             open.kinds[kind_index(kind)] = indexed.clone();
         }
     }
@@ -382,7 +382,7 @@ impl Lookup {
         for old in existing.into_iter().filter(|old| *old != number) {
             fs::remove_dir_all(index_dir(old)).map_err(io_error)?;
         }
-        *locked(&self.state) = IndexState::Open(Box::new(open.clone()));
+        *lock_ignoring_poison(&self.state) = IndexState::Open(Box::new(open.clone()));
         Ok(open)
     }
 }
@@ -455,7 +455,7 @@ impl KeyPositions<'_> {
     /// Returns whether the run has been replaced.
     fn is_replaced(&self, run: &IndexRun) -> bool {
         let Some(indexed) = &self.indexed else { return false };
-        match &*locked(&self.lookup.state) {
+        match &*lock_ignoring_poison(&self.lookup.state) {
             IndexState::Open(open) => open
                 .kinds
                 .iter()

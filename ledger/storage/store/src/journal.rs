@@ -90,7 +90,7 @@ pub struct Journal {
     repaired: Mutex<Vec<JournalError>>,
 }
 
-fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -223,7 +223,7 @@ impl Journal {
     pub fn seal(&self, chunk: &Chunk, account_ids: &[AccountId]) -> Result<SegmentHash, JournalError> {
         let bytes = encode(chunk, account_ids);
         let hash = SegmentHash::of(&bytes);
-        let sealing = locked(&self.sealing);
+        let sealing = lock_ignoring_poison(&self.sealing);
         let view = self.view();
         match view.segments.get(wide(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
@@ -287,7 +287,7 @@ impl Journal {
             return Err(reject("its content belongs to a different segment number"));
         }
         {
-            let _guard = locked(&self.sealing);
+            let _guard = lock_ignoring_poison(&self.sealing);
             let view = self.view();
             match view.segments.get(wide(number)) {
                 Some(Ok(segment_meta)) if segment_meta.hash != *hash => {
@@ -321,7 +321,7 @@ impl Journal {
     }
 
     fn merge_due(&self, settled: u32) -> Result<bool, JournalError> {
-        let _guard = locked(&self.merging);
+        let _guard = lock_ignoring_poison(&self.merging);
         let view = self.view();
         let Some(runs) = next_merge_group(&view.runs, settled) else { return share_filter(&view.runs) };
         let (Some(first), Some(last)) = (runs.first(), runs.last()) else { return Ok(false) };
@@ -346,7 +346,7 @@ impl Journal {
     /// Reads the whole index and rebuilds corrupt runs from the segments. Returns the number of corrupt runs.
     /// Each is replaced atomically, so concurrent queries never miss a record.
     pub fn repair_index(&self) -> Result<u32, JournalError> {
-        let _guard = locked(&self.merging);
+        let _guard = lock_ignoring_poison(&self.merging);
         let view = self.view();
         let mut count = 0;
         for run in &view.runs {
@@ -365,7 +365,7 @@ impl Journal {
             if !is_replaced {
                 self.files.remove(run.path())?;
             }
-            locked(&self.repaired).push(error);
+            lock_ignoring_poison(&self.repaired).push(error);
             count += 1;
         }
         Ok(count)
@@ -373,13 +373,13 @@ impl Journal {
 
     /// Returns the index corruption that was repaired since the last call.
     pub fn take_repaired(&self) -> Vec<JournalError> {
-        std::mem::take(&mut *locked(&self.repaired))
+        std::mem::take(&mut *lock_ignoring_poison(&self.repaired))
     }
 
     /// Builds a run for every segment that has none.
     fn index_missing_segments(&self) -> Result<(), JournalError> {
-        let _guard = locked(&self.merging);
-        let _sealing_guard = locked(&self.sealing);
+        let _guard = lock_ignoring_poison(&self.merging);
+        let _sealing_guard = lock_ignoring_poison(&self.sealing);
         let view = self.view();
         let mut unindexed = None;
         let mut new_runs = Vec::new();

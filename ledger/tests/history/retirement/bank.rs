@@ -36,7 +36,7 @@ pub(super) fn borrower(number: u128) -> AccountId {
     AccountId::new((number % BORROWERS + 10) << 64 | 1)
 }
 
-/// A shard on a disk. The journal is elsewhere and stays empty, because the tests post less than a chunk.
+/// A shard on a disk. The journal is journal_disk and stays empty, because the tests post less than a chunk.
 pub(super) struct Replica {
     pub(super) shard: Shard,
     pub(super) store: PageStore,
@@ -44,10 +44,10 @@ pub(super) struct Replica {
 
 impl Replica {
     pub(super) fn open(disk: &MemoryDisk) -> Fallible<Self> {
-        let (disk, elsewhere): (Arc<dyn Disk>, Arc<dyn Disk>) =
+        let (disk, journal_disk): (Arc<dyn Disk>, Arc<dyn Disk>) =
             (Arc::new(disk.clone()), Arc::new(MemoryDisk::new()));
         let store = PageStore::open(disk, Path::new("checkpoint"))?;
-        let shard = Shard::restore(&store, Arc::new(Journal::open(elsewhere, Path::new("journal"))?))?;
+        let shard = Shard::restore(&store, Arc::new(Journal::open(journal_disk, Path::new("journal"))?))?;
         Ok(Self { shard, store })
     }
 

@@ -18,7 +18,7 @@ use fen_store::disk::{Effect, InjectedFault};
 use fen_terms::Day;
 use std::path::Path;
 
-fn retired(replica: &Replica) -> usize {
+fn retired_record_count(replica: &Replica) -> usize {
     replica.shard.book().loans().retired_count()
 }
 
@@ -80,8 +80,12 @@ fn run_random_scenario(seed: u128) {
             assert_same_books(&bank.retiring.shard, &bank.reference.shard, &bank.loans);
         }
     }
-    assert!(retired(&bank.retiring) > 1_200, "only {} loans were retired", retired(&bank.retiring));
-    assert_eq!(retired(&bank.reference), 0);
+    assert!(
+        retired_record_count(&bank.retiring) > 1_200,
+        "only {} loans were retired",
+        retired_record_count(&bank.retiring)
+    );
+    assert_eq!(retired_record_count(&bank.reference), 0);
     let (book, expected) = (bank.retiring.shard.book(), bank.reference.shard.book());
     assert!(book.record_bytes() < expected.record_bytes() * 3 / 4);
     assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
@@ -131,7 +135,7 @@ fn nothing_is_retired_while_an_earlier_release_may_read_the_checkpoint() {
     let mut bank = aged_bank(Behaviour::new(5));
     bank.retiring.retire().unwrap();
     bank.retiring.checkpoint(|_| {}).unwrap();
-    assert_eq!(retired(&bank.retiring), 0);
+    assert_eq!(retired_record_count(&bank.retiring), 0);
     assert!(bank.retiring.store.hold().pages().all(|(id, _)| id.table != Table::Retirement.number()));
 }
 
@@ -147,7 +151,7 @@ fn failure_of_any_disk_call_loses_nothing_and_changes_no_status() {
         if replica.shard.applied() == applied {
             assert_eq!(replica.apply(&command)?, expected);
         }
-        assert!(retired(replica) > 500);
+        assert!(retired_record_count(replica) > 500);
         replica.checkpoint(|_| {})
     };
     for after in 0_u64.. {

@@ -134,7 +134,7 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
 }
 
 /// Returns the provision rates of all products.
-fn provisioning() -> Value {
+fn provision_rates() -> Value {
     json!({"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"})
 }
 
@@ -206,7 +206,7 @@ impl Bank<'_> {
                 "id": product.id.to_string(), "ledger": CNY, "annual_rate": product.annual_percent.to_string(),
                 "periods": product.months, "period": {"unit": "month", "every": 1},
                 "amortisation": "equal_instalment", "auto_debit": true,
-                "provisioning": provisioning(),
+                "provisioning": provision_rates(),
             });
             expect_done([self.books.put_product(read_product(&terms)?)?.status.name()])?;
         }
@@ -276,7 +276,7 @@ impl Bank<'_> {
 
     /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
     fn lend_against_takings(&mut self) -> Result<(), Failure> {
-        let product = json!({"id": TAKINGS_PRODUCT, "ledger": CNY, "provisioning": provisioning()});
+        let product = json!({"id": TAKINGS_PRODUCT, "ledger": CNY, "provisioning": provision_rates()});
         expect_done([self.books.put_product(read_product(&product)?)?.status.name()])?;
         let vendors: Vec<Customer> = VENDORS.map(Customer).collect();
         self.admit(&vendors, 1)?;

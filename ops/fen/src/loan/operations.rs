@@ -176,7 +176,7 @@ impl LoanEventOptions {
 
 /// Returns a loan's current state.
 pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<LoanResponse, Failure> {
-    connection.loan(loan)?.ok_or_else(|| super::missing(connection, loan))
+    connection.loan(loan)?.ok_or_else(|| super::missing_loan_error(connection, loan))
 }
 
 /// Returns a loan's currency, taken from its account.

@@ -12,7 +12,7 @@ const FIRST: &str = "id,act,debit_account,credit_account,amount,currency\n\
 
 impl Bank {
     /// Returns a customer's credits in fen, excluding the 10.00 that each starts with.
-    fn received(&self, account: u128) -> u64 {
+    fn received_amount(&self, account: u128) -> u64 {
         let mut session = self.session();
         let found = session.send(&json!({"op": "lookup_accounts", "ids": [account]}).to_string());
         session.finish();
@@ -39,7 +39,7 @@ fn corrected_file_is_held_until_confirmed() {
         "{output}"
     );
     assert_eq!(
-        [1, 2, 3].map(|account| bank.received(account)),
+        [1, 2, 3].map(|account| bank.received_amount(account)),
         [100_000, 200_000, 0],
         "no item of the file is posted"
     );
@@ -54,12 +54,12 @@ fn corrected_file_is_held_until_confirmed() {
             .replace("SAL-2,transfer,1000,2,2000.00,CNY\n", ""),
     );
     assert_eq!(bank.batch(&["submit", text(&rest)]).0, 0);
-    assert_eq!([1, 2, 3].map(|account| bank.received(account)), [100_000, 200_000, 300_000]);
+    assert_eq!([1, 2, 3].map(|account| bank.received_amount(account)), [100_000, 200_000, 300_000]);
 
     // A confirmed second payment is made. Repeating the command has no effect and needs no confirmation.
     assert_eq!(bank.batch(&["submit", text(&corrected), "--confirm-repeats"]).0, 0);
     assert_eq!(bank.batch(&["submit", text(&corrected)]).0, 0);
-    assert_eq!([1, 2, 3].map(|account| bank.received(account)), [200_000, 400_000, 600_000]);
+    assert_eq!([1, 2, 3].map(|account| bank.received_amount(account)), [200_000, 400_000, 600_000]);
 }
 
 #[test]
@@ -89,7 +89,7 @@ fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
         .file("again.csv", &(wages("2026-04-02", "5.00") + "SAL-2,transfer,1000,2,1.00,CNY,2026-04-02\n"));
     let output = bank.rejection(&["submit", text(&again), "--message-id", "AGAIN"]);
     assert!(output.contains("to be paid by"), "{output}");
-    assert_eq!(bank.received(1), 1_100);
+    assert_eq!(bank.received_amount(1), 1_100);
 }
 
 /// The earlier file and its outcomes are in another directory, so the duplicates are found in the ledger
@@ -210,7 +210,7 @@ fn resent_list_is_held_until_the_next_month() {
     bank.day_end("2026-03-31");
     let next = bank.file("next.csv", &format!("{LIST}\n"));
     assert_eq!(bank.batch(&["submit", text(&next)]).0, 0, "April's salaries are not duplicates");
-    assert_eq!(bank.received(1), 6_500);
+    assert_eq!(bank.received_amount(1), 6_500);
 }
 
 #[test]
@@ -224,7 +224,7 @@ fn only_new_pays_just_the_new_items() {
         let (exit, output) = bank.batch(&["submit", text(&corrected), "--only-new"]);
         assert_eq!((exit, &output[0]["taken"], &output[0]["refused"]), (0, &json!(1), &json!(2)));
     }
-    assert_eq!([1, 2, 3].map(|account| bank.received(account)), [3_250, 2_800, 100]);
+    assert_eq!([1, 2, 3].map(|account| bank.received_amount(account)), [3_250, 2_800, 100]);
     let output = bank.rejection(&["submit", text(&corrected)]);
     assert!(output.contains("only the new payments in this file were accepted"), "{output}");
     let output =
@@ -262,7 +262,7 @@ fn payments_with_one_id_are_distinguished_by_instruction_id() {
     let file = bank.file("list.csv", list);
     let (exit, output) = bank.batch(&["submit", text(&file), "--message-id", "PAY"]);
     assert_eq!((exit, &output[0]["taken"], &output[0]["refused"]), (1, &json!(2), &json!(1)));
-    assert_eq!([1, 2].map(|account| bank.received(account)), [500, 600]);
+    assert_eq!([1, 2].map(|account| bank.received_amount(account)), [500, 600]);
     let again =
         bank.file("again.csv", &list.lines().take(3).fold(String::new(), |all, line| all + line + "\n"));
     let other_dir = bank.directory.path().join("there");

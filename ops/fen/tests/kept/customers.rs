@@ -1,7 +1,7 @@
 //! Customer records written by a release stay readable, and an erased customer stays erased.
 //! `compat/make/customers` writes the fixture.
 
-use super::recorded::{assert_matches, query, releases};
+use super::recorded::{assert_matches, query, release_directories};
 use super::{Dev, unpacked};
 use crate::nodes::fen;
 use std::path::Path;
@@ -35,7 +35,7 @@ fn restore(directory: &Path, backup: &str, data: &str) {
 
 #[test]
 fn released_ledger_keeps_its_customer_records() {
-    for release in releases() {
+    for release in release_directories() {
         let directory = unpacked(&release, "customers");
         assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
     }
@@ -43,7 +43,7 @@ fn released_ledger_keeps_its_customer_records() {
 
 #[test]
 fn older_released_backup_undoes_neither_a_change_nor_an_erasure() {
-    for release in releases() {
+    for release in release_directories() {
         let directory = unpacked(&release, "customers");
         restore(directory.path(), "ledger-before", "ledger");
         assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
@@ -52,7 +52,7 @@ fn older_released_backup_undoes_neither_a_change_nor_an_erasure() {
 
 #[test]
 fn released_customer_backups_are_restored() {
-    for release in releases() {
+    for release in release_directories() {
         let directory = unpacked(&release, "customers");
         for backup in ["ledger-after", "cluster-after"] {
             let data = format!("restored-{backup}");
@@ -65,7 +65,7 @@ fn released_customer_backups_are_restored() {
 
 #[test]
 fn every_node_of_a_released_cluster_returns_its_customer_records_before_and_after_the_upgrade() {
-    for release in releases() {
+    for release in release_directories() {
         let directory = unpacked(&release, "customers");
         let _cluster = Dev::start(directory.path(), &PORT.to_string());
         let assert_all_nodes = || {

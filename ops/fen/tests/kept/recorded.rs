@@ -5,8 +5,8 @@ use crate::nodes::fen;
 use std::path::{Path, PathBuf};
 
 /// The directories of release 0.3.0 and later.
-pub(super) fn releases() -> Vec<PathBuf> {
-    let mut releases = super::releases();
+pub(super) fn release_directories() -> Vec<PathBuf> {
+    let mut releases = super::release_directories();
     releases.retain(|release| !release.ends_with("0.1.0") && !release.ends_with("0.2.0"));
     assert!(!releases.is_empty());
     releases

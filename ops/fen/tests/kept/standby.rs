@@ -1,7 +1,7 @@
 //! A standby written by a release resumes following its archive and can be promoted. `compat/make/standby`
 //! writes the fixture.
 
-use super::recorded::{assert_matches, mismatches, query, releases};
+use super::recorded::{assert_matches, mismatches, query, release_directories};
 use super::unpacked;
 use crate::nodes::fen;
 use serde_json::Value;
@@ -56,7 +56,7 @@ fn standby_status(directory: &Path) -> Value {
 
 #[test]
 fn released_standby_resumes_following_and_is_promoted() {
-    for release in releases() {
+    for release in release_directories() {
         let fixture = unpacked(&release, "standby");
         let (directory, balances) = (fixture.path(), release.join("standby.txt"));
         let _nodes = [1, 2, 3].map(|id| Node::start(directory, id));

@@ -117,7 +117,7 @@ impl Coverage {
         self.covered.extend(covered);
     }
 
-    fn missing(&self) -> Vec<(Operation, Interface, Role, ScopeKind)> {
+    fn uncovered_cases(&self) -> Vec<(Operation, Interface, Role, ScopeKind)> {
         let all = self.interfaces.iter().flat_map(|(operation, interface)| {
             Role::ALL
                 .into_iter()
@@ -200,7 +200,7 @@ async fn random_requests_under_random_grants_match_the_docs() {
             bank.regrant(name, roles).await;
         }
     }
-    let missing = coverage.missing();
+    let missing = coverage.uncovered_cases();
     eprintln!(
         "{requests} requests, {} operation/interface pairs, {} combinations with role and scope, {} \
          not covered",

@@ -202,7 +202,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
 }
 
 /// Sets up a teller with two names who may move 500 alone and 1,000 per day, and a supervisor without limits.
-fn limited(behaviour: u16) -> GrantsFixture {
+fn with_limited_teller(behaviour: u16) -> GrantsFixture {
     let mut bank = GrantsFixture::with_behaviour(behaviour);
     let scope = Scope { ledgers: [156].into(), up_to: Some(500), per_day: Some(1_000), ..Scope::default() };
     bank.grant("clerk", Role::Teller, scope.clone());
@@ -217,7 +217,7 @@ fn limited(behaviour: u16) -> GrantsFixture {
 
 #[test]
 fn small_payments_count_towards_the_daily_limit() {
-    let mut bank = limited(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     let is_allowed = |response: &Bytes| parse_rejection(response).is_none();
     let first = bank.transfer(400);
     let pay_first =
@@ -248,7 +248,7 @@ fn small_payments_count_towards_the_daily_limit() {
 #[test]
 fn posting_a_reservation_counts_against_the_poster() {
     for (behaviour, counts) in [(FULL_COUNTING_SINCE - 1, false), (FULL_COUNTING_SINCE, true)] {
-        let mut bank = limited(behaviour);
+        let mut bank = with_limited_teller(behaviour);
         let none = TransferFlags::NONE;
         let reserve = |bank: &mut GrantsFixture, amount, linked: TransferFlags| {
             let flags = TransferFlags::PENDING.with(linked);
@@ -294,7 +294,7 @@ fn posting_a_reservation_counts_against_the_poster() {
 
 #[test]
 fn own_reservation_and_post_count_once() {
-    let mut bank = limited(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     for _ in 0..2 {
         let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(500) };
         let ends = Transfer {
@@ -314,7 +314,7 @@ fn own_reservation_and_post_count_once() {
 
 #[test]
 fn reserve_and_post_in_one_command_frees_no_allowance() {
-    let mut bank = limited(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     let foreign_pending = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(500) };
     assert_eq!(
         parse_rejection(&bank.submit(
@@ -348,7 +348,7 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
 
 #[test]
 fn a_void_can_end_a_chain() {
-    let mut bank = limited(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     let reservation = Transfer { flags: TransferFlags::PENDING, ..bank.transfer(5) };
     assert_eq!(
         parse_rejection(&bank.submit("person/chief", 0, (book::CREATE_TRANSFERS, reservation.as_bytes()))),
@@ -372,7 +372,7 @@ fn a_void_can_end_a_chain() {
 #[test]
 fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
     for (behaviour, is_rejected) in [(FULL_COUNTING_SINCE - 1, false), (FULL_COUNTING_SINCE, true)] {
-        let mut bank = limited(behaviour);
+        let mut bank = with_limited_teller(behaviour);
         let linked = Transfer { flags: fen_book::TransferFlags::LINKED, ..bank.transfer(300) };
         let chain = [linked, bank.transfer(300)];
         let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, chain.as_bytes()));
@@ -397,7 +397,7 @@ fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
 
 #[test]
 fn teller_lifts_only_teller_set_limits() {
-    let mut bank = limited(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     let set = |bank: &mut GrantsFixture, caller: &str, account: u128, state, day_max: Option<u128>| {
         let record = CustomerRecord {
             state,
@@ -440,7 +440,7 @@ fn teller_lifts_only_teller_set_limits() {
 
 #[test]
 fn limit_changes_need_currency_scope_but_state_changes_do_not() {
-    let mut bank = limited(FULL_COUNTING_SINCE);
+    let mut bank = with_limited_teller(FULL_COUNTING_SINCE);
     let set = |bank: &mut GrantsFixture, caller: &str, state, ledger, day_max: Option<u128>| {
         let record = CustomerRecord {
             state,

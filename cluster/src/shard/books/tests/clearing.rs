@@ -11,7 +11,8 @@ fn newest_bank() -> Bank {
 
 /// Returns a customer who stays and one who moves.
 fn separated_customers() -> [AccountId; 2] {
-    [false, true].map(|moves| (0..CUSTOMERS).map(customer).find(|id| moving().holds(*id) == moves).unwrap())
+    [false, true]
+        .map(|moves| (0..CUSTOMERS).map(customer).find(|id| moving_slots().holds(*id) == moves).unwrap())
 }
 
 #[test]

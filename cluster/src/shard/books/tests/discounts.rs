@@ -15,7 +15,7 @@ fn agreement(bank: &mut Bank, json: &str) {
 fn discount_is_earned_daily_after_a_split() {
     for debtor_moves in [false, true] {
         let find = |mut numbers: std::ops::Range<u128>, moves| {
-            customer(numbers.find(|number| moving().holds(customer(*number)) == moves).unwrap())
+            customer(numbers.find(|number| moving_slots().holds(customer(*number)) == moves).unwrap())
         };
         let (debtor, holder) = (find(0..CUSTOMERS, debtor_moves), find(100..200, !debtor_moves));
         let supplier = find(0..CUSTOMERS, !debtor_moves);

@@ -1,7 +1,7 @@
 //! **A table-driven test of every operation under every condition**, on one book, on two shards, and across a
 //! shard split.
 //!
-//! [`ACTS`] lists the operations that the bank supports. [`RULES`] lists the conditions that block them, with
+//! [`ACTIONS`] lists the operations that the bank supports. [`RULES`] lists the conditions that block them, with
 //! the relevant rule from the manual (`docs/accounts.md`, `receivables.md`, `loans.md`, `deposits.md`). An
 //! operation that matches no row succeeds. [`expected_changes`] gives the expected effect on all parties.
 //! None of this is recorded from a run.
@@ -30,13 +30,13 @@ macro_rules! acts {
     ($($(#[$doc:meta])* $act:ident: $kind:ident,)*) => {
         /// An operation requested from the bank.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        enum Act {
+        enum CustomerAction {
             $($(#[$doc])* $act,)*
         }
 
-        const ACTS: &[Act] = &[$(Act::$act,)*];
+        const ACTIONS: &[CustomerAction] = &[$(CustomerAction::$act,)*];
 
-        impl Act {
+        impl CustomerAction {
             fn kind(self) -> OperationKind {
                 match self {
                     $(Self::$act => OperationKind::$kind,)*
@@ -224,7 +224,7 @@ struct Rule {
     /// The conditions to which the row applies. Empty means all.
     when: &'static [Condition],
     kinds: &'static [OperationKind],
-    operations: &'static [Act],
+    operations: &'static [CustomerAction],
     status: &'static str,
     /// The expected status if the shop and Anna are on different shards.
     cross_shard: &'static str,
@@ -246,7 +246,7 @@ const fn kinds(
 /// Creates a row for specific operations. Such exceptions must precede the row for their kind.
 const fn only(
     when: Conditions,
-    operations: &'static [Act],
+    operations: &'static [CustomerAction],
     status: &'static str,
     reason: &'static str,
 ) -> Rule {
@@ -264,15 +264,20 @@ const RULES: &[Rule] = &[
     // Payments.
     only(
         &[AccountClosed],
-        &[Act::RepayAhead],
+        &[CustomerAction::RepayAhead],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    only(&[AtOwedMax], &[Act::RepayAhead], "created", "her total debt does not change"),
-    only(&[AtDayMax, AtOwedMax], &[Act::MoveOwn], "created", "transfers between her own accounts are exempt"),
+    only(&[AtOwedMax], &[CustomerAction::RepayAhead], "created", "her total debt does not change"),
+    only(
+        &[AtDayMax, AtOwedMax],
+        &[CustomerAction::MoveOwn],
+        "created",
+        "transfers between her own accounts are exempt",
+    ),
     only(
         &[CustomerClosed],
-        &[Act::BuyPart],
+        &[CustomerAction::BuyPart],
         "customer_is_closed",
         "a closed customer cannot start anything new",
     )
@@ -305,7 +310,7 @@ const RULES: &[Rule] = &[
         "exceeds_total_max",
         "a spending rule covers all payments from the account",
     ),
-    only(&[AccountClosed], &[Act::OpenWithBalance], "created", "it is a different account"),
+    only(&[AccountClosed], &[CustomerAction::OpenWithBalance], "created", "it is a different account"),
     kinds(
         &[AccountClosed],
         &[Receives],
@@ -323,62 +328,67 @@ const RULES: &[Rule] = &[
     // account.
     only(
         &[Dormant],
-        &[Act::SellPart, Act::PassPart],
+        &[CustomerAction::SellPart, CustomerAction::PassPart],
         "debit_account_is_dormant",
         "a dormant account can receive but not pay",
     )
     .cross_shard("created"),
     only(
         &[Blocked, Deceased],
-        &[Act::SellPart, Act::PassPart],
+        &[CustomerAction::SellPart, CustomerAction::PassPart],
         "customer_may_not_pay",
         "a customer who may not pay may not assign a receivable",
     )
     .cross_shard("created"),
-    only(&[Held], &[Act::SellPart, Act::PassPart], "exceeds_holds", "all of her assets are held")
-        .cross_shard("created"),
+    only(
+        &[Held],
+        &[CustomerAction::SellPart, CustomerAction::PassPart],
+        "exceeds_holds",
+        "all of her assets are held",
+    )
+    .cross_shard("created"),
     // Reservations.
     only(
         &[AccountClosed],
-        &[Act::Post, Act::PostChain],
+        &[CustomerAction::Post, CustomerAction::PostChain],
         "debit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
     // Reversals are not blocked by limits, rules, holds or customer states.
     only(
         &[AccountClosed],
-        &[Act::TakeBackPayment, Act::TakeBackPurchase],
+        &[CustomerAction::TakeBackPayment, CustomerAction::TakeBackPurchase],
         "credit_account_already_closed",
         "only a closed account or insufficient funds block a reversal",
     ),
     only(
         &[AccountClosed],
-        &[Act::TakeBackSale],
+        &[CustomerAction::TakeBackSale],
         "debit_account_already_closed",
         "only a closed account or insufficient funds block a reversal",
     ),
     only(
         &[Empty],
-        &[Act::TakeBackSale],
+        &[CustomerAction::TakeBackSale],
         "exceeds_credits",
         "only a closed account or insufficient funds block a reversal",
     ),
     only(
         &[CustomerClosed],
-        &[Act::TakeBackPayment],
+        &[CustomerAction::TakeBackPayment],
         "customer_is_closed",
         "a closed customer cannot receive payments either",
     ),
     // Loans.
     only(
         &[MonthClosed],
-        &[Act::LendLate, Act::RepayLate, Act::EnterLate],
+        &[CustomerAction::LendLate, CustomerAction::RepayLate, CustomerAction::EnterLate],
         "period_is_closed",
         "nothing can be backdated into a closed month",
     ),
     only(
         &[AccountClosed],
-        &[Act::OpenLine, Act::TakeBackRepayment],
+        &[CustomerAction::OpenLine, CustomerAction::TakeBackRepayment],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
@@ -391,76 +401,90 @@ const RULES: &[Rule] = &[
     kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has no funds"),
     only(
         &[CustomerClosed, Blocked, Deceased],
-        &[Act::Lend, Act::LendLate, Act::OpenLine],
+        &[CustomerAction::Lend, CustomerAction::LendLate, CustomerAction::OpenLine],
         "customer_may_not_borrow",
         "a blocked, deceased or closed customer cannot borrow",
     ),
     only(
         &[AtOwedMax],
-        &[Act::Lend, Act::LendLate],
+        &[CustomerAction::Lend, CustomerAction::LendLate],
         "exceeds_customer_owed_max",
         "limits count her debt on all accounts and loans",
     ),
     // Agreements.
     only(
         &[CustomerClosed],
-        &[Act::OpenDeposit, Act::ConfirmClaim],
+        &[CustomerAction::OpenDeposit, CustomerAction::ConfirmClaim],
         "customer_is_closed",
         "a closed customer cannot start anything new",
     ),
     only(
         &[Blocked, Deceased],
-        &[Act::ConfirmClaim],
+        &[CustomerAction::ConfirmClaim],
         "customer_may_not_pay",
         "a customer who may not pay may not commit to a payment",
     ),
     only(
         &[Dormant],
-        &[Act::ConfirmClaim],
+        &[CustomerAction::ConfirmClaim],
         "debit_account_is_dormant",
         "a commitment is checked like a payment",
     ),
-    only(&[Held], &[Act::ConfirmClaim], "exceeds_holds", "a commitment is checked like a payment"),
+    only(&[Held], &[CustomerAction::ConfirmClaim], "exceeds_holds", "a commitment is checked like a payment"),
     only(
         &[AtDayMax],
-        &[Act::ConfirmClaim],
+        &[CustomerAction::ConfirmClaim],
         "exceeds_customer_day_max",
         "a commitment is checked like a payment",
     ),
     only(
         &[AtOwedMax],
-        &[Act::ConfirmClaim],
+        &[CustomerAction::ConfirmClaim],
         "exceeds_customer_owed_max",
         "a commitment is checked like a payment",
     ),
-    only(&[AtTotalMax], &[Act::ConfirmClaim], "exceeds_total_max", "a commitment is checked like a payment"),
-    only(&[CustomerClosed], &[Act::CloseDeposit], "exists", "closing the customer closed her deposit"),
+    only(
+        &[AtTotalMax],
+        &[CustomerAction::ConfirmClaim],
+        "exceeds_total_max",
+        "a commitment is checked like a payment",
+    ),
     only(
         &[CustomerClosed],
-        &[Act::Reactivate, Act::ValueTransfer],
+        &[CustomerAction::CloseDeposit],
+        "exists",
+        "closing the customer closed her deposit",
+    ),
+    only(
+        &[CustomerClosed],
+        &[CustomerAction::Reactivate, CustomerAction::ValueTransfer],
         "deposit_not_found",
         "closing the customer closed her deposit",
     ),
     only(
         &[Dormant],
-        &[Act::CloseDeposit],
+        &[CustomerAction::CloseDeposit],
         "deposit_is_dormant",
         "the customer must reactivate the account first",
     ),
-    only(&[Dormant], &[Act::Reactivate], "created", "this is the operation's purpose"),
-    only(&[], &[Act::Reactivate], "exists", "she is not dormant"),
-    only(&[], &[Act::ValueTransfer], "exists", "it already has that value date"),
-    only(&[Held], &[Act::Release], "created", "this is the operation's purpose"),
-    only(&[], &[Act::Release], "hold_not_found", "there is no hold"),
-    only(&[MonthClosed], &[Act::ClosePeriod], "exists", "closing December also closed November"),
-    only(&[MonthClosed], &[Act::ReopenPeriod], "created", "this is the operation's purpose"),
-    only(&[], &[Act::ReopenPeriod], "period_is_not_closed", "no month is closed"),
+    only(&[Dormant], &[CustomerAction::Reactivate], "created", "this is the operation's purpose"),
+    only(&[], &[CustomerAction::Reactivate], "exists", "she is not dormant"),
+    only(&[], &[CustomerAction::ValueTransfer], "exists", "it already has that value date"),
+    only(&[Held], &[CustomerAction::Release], "created", "this is the operation's purpose"),
+    only(&[], &[CustomerAction::Release], "hold_not_found", "there is no hold"),
+    only(&[MonthClosed], &[CustomerAction::ClosePeriod], "exists", "closing December also closed November"),
+    only(&[MonthClosed], &[CustomerAction::ReopenPeriod], "created", "this is the operation's purpose"),
+    only(&[], &[CustomerAction::ReopenPeriod], "period_is_not_closed", "no month is closed"),
 ];
 
 /// Returns the expected status and the rule behind it.
-fn expected(operation: Act, condition: Condition, topology: Topology) -> (&'static str, &'static str) {
+fn expected(
+    operation: CustomerAction,
+    condition: Condition,
+    topology: Topology,
+) -> (&'static str, &'static str) {
     // The only operation that is not supported across shards: see docs/limits.md.
-    if operation == Act::PostChain && topology != Topology::OneBook {
+    if operation == CustomerAction::PostChain && topology != Topology::OneBook {
         return ("pending_transfer_not_found", "chains cannot span shards");
     }
     let applies = |rule: &&Rule| {
@@ -476,73 +500,87 @@ fn expected(operation: Act, condition: Condition, topology: Topology) -> (&'stat
 /// Returns the effects of a successful operation. Anna's payments always count towards her account's spending
 /// rule, and payments to others also count towards her limits. Released or reversed amounts no longer count
 /// as spent. A rule that was set after a payment does not include it.
-fn expected_changes(operation: Act, condition: Condition) -> Observation {
+fn expected_changes(operation: CustomerAction, condition: Condition) -> Observation {
     const S: i128 = SUM.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
     let none = Observation::default();
     let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-S, -1) };
     match operation {
-        Act::Pay => Observation { anna: -S, shop: S, used: S, spent: (S, 1), ..none },
-        Act::MoveOwn => Observation { anna: -S, second: S, spent: (S, 1), ..none },
-        Act::Withdraw => Observation { anna: -S, bank: S, used: S, spent: (S, 1), ..none },
-        Act::Exchange => {
+        CustomerAction::Pay => Observation { anna: -S, shop: S, used: S, spent: (S, 1), ..none },
+        CustomerAction::MoveOwn => Observation { anna: -S, second: S, spent: (S, 1), ..none },
+        CustomerAction::Withdraw => Observation { anna: -S, bank: S, used: S, spent: (S, 1), ..none },
+        CustomerAction::Exchange => {
             Observation { anna: -S, bank: S, dollars: DOLLARS.cast_signed(), used: S, spent: (S, 1), ..none }
         }
-        Act::Reserve => Observation { reserved: S, used: S, spent: (S, 1), ..none },
-        Act::BuyPart => Observation { anna: -S, shop: S, used: S, spent: (S, 1), parts: S, ..none },
-        Act::RepayAhead => Observation { anna: -S, used: S, spent: (S, 1), ..none },
+        CustomerAction::Reserve => Observation { reserved: S, used: S, spent: (S, 1), ..none },
+        CustomerAction::BuyPart => {
+            Observation { anna: -S, shop: S, used: S, spent: (S, 1), parts: S, ..none }
+        }
+        CustomerAction::RepayAhead => Observation { anna: -S, used: S, spent: (S, 1), ..none },
         // A commitment counts when it is made, not when it falls due.
-        Act::ConfirmClaim => Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none },
-        Act::PaidByBank => Observation { anna: S, bank: -S, ..none },
-        Act::PaidByShop => Observation { anna: S, shop: -S, ..none },
-        Act::SellPart => Observation { anna: S, bank: -S, parts: -S, ..none },
-        Act::OpenWithBalance | Act::EnterLate => Observation { bank: -S, ..none },
-        Act::Post | Act::PostChain => Observation { anna: -S, shop: S, reserved: -S, ..none },
-        Act::Void | Act::Lapse => Observation { reserved: -S, used: -S, spent: spent_reversal, ..none },
-        Act::TakeBackPayment => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, ..none },
-        Act::TakeBackPurchase => {
+        CustomerAction::ConfirmClaim => {
+            Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none }
+        }
+        CustomerAction::PaidByBank => Observation { anna: S, bank: -S, ..none },
+        CustomerAction::PaidByShop => Observation { anna: S, shop: -S, ..none },
+        CustomerAction::SellPart => Observation { anna: S, bank: -S, parts: -S, ..none },
+        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => Observation { bank: -S, ..none },
+        CustomerAction::Post | CustomerAction::PostChain => {
+            Observation { anna: -S, shop: S, reserved: -S, ..none }
+        }
+        CustomerAction::Void | CustomerAction::Lapse => {
+            Observation { reserved: -S, used: -S, spent: spent_reversal, ..none }
+        }
+        CustomerAction::TakeBackPayment => {
+            Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, ..none }
+        }
+        CustomerAction::TakeBackPurchase => {
             Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, parts: -S, ..none }
         }
-        Act::TakeBackSale => Observation { anna: -S, bank: S, parts: S, ..none },
+        CustomerAction::TakeBackSale => Observation { anna: -S, bank: S, parts: S, ..none },
         // Disbursements and repayments that are due do not count towards limits.
-        Act::Lend | Act::LendLate | Act::ChargeBack | Act::Refund | Act::TakeBackRepayment => {
-            Observation { anna: S, ..none }
-        }
-        Act::Repay | Act::RepayLate | Act::Prepay | Act::Recover | Act::SettleLoan => {
-            Observation { anna: -S, ..none }
-        }
-        Act::PassPart => Observation { parts: -S, ..none },
-        Act::OpenLine
-        | Act::Charge
-        | Act::Waive
-        | Act::Reschedule
-        | Act::ChargeOff
-        | Act::WriteOff
-        | Act::SellLoan
-        | Act::WaiveDebt
-        | Act::OpenAccount
-        | Act::SetLimit
-        | Act::OpenDeposit
-        | Act::CloseDeposit
-        | Act::Reactivate
-        | Act::ValueTransfer
-        | Act::SetSweep
-        | Act::EndSweep
-        | Act::SetRule
-        | Act::EndRule
-        | Act::Hold
-        | Act::Release
-        | Act::SetCustomer
-        | Act::RecordDecision
-        | Act::WithdrawConsent
-        | Act::ClosePeriod
-        | Act::ReopenPeriod => none,
+        CustomerAction::Lend
+        | CustomerAction::LendLate
+        | CustomerAction::ChargeBack
+        | CustomerAction::Refund
+        | CustomerAction::TakeBackRepayment => Observation { anna: S, ..none },
+        CustomerAction::Repay
+        | CustomerAction::RepayLate
+        | CustomerAction::Prepay
+        | CustomerAction::Recover
+        | CustomerAction::SettleLoan => Observation { anna: -S, ..none },
+        CustomerAction::PassPart => Observation { parts: -S, ..none },
+        CustomerAction::OpenLine
+        | CustomerAction::Charge
+        | CustomerAction::Waive
+        | CustomerAction::Reschedule
+        | CustomerAction::ChargeOff
+        | CustomerAction::WriteOff
+        | CustomerAction::SellLoan
+        | CustomerAction::WaiveDebt
+        | CustomerAction::OpenAccount
+        | CustomerAction::SetLimit
+        | CustomerAction::OpenDeposit
+        | CustomerAction::CloseDeposit
+        | CustomerAction::Reactivate
+        | CustomerAction::ValueTransfer
+        | CustomerAction::SetSweep
+        | CustomerAction::EndSweep
+        | CustomerAction::SetRule
+        | CustomerAction::EndRule
+        | CustomerAction::Hold
+        | CustomerAction::Release
+        | CustomerAction::SetCustomer
+        | CustomerAction::RecordDecision
+        | CustomerAction::WithdrawConsent
+        | CustomerAction::ClosePeriod
+        | CustomerAction::ReopenPeriod => none,
     }
 }
 
 fn run_table(topology: Topology, anna_moves: bool) {
     for condition in CONDITIONS {
-        for operation in ACTS.iter().copied() {
+        for operation in ACTIONS.iter().copied() {
             let mut cluster = Fixture::new(topology, anna_moves);
             cluster.set_up(operation);
             if !cluster.establish(condition, operation) {
@@ -559,7 +597,10 @@ fn run_table(topology: Topology, anna_moves: bool) {
             let succeeded = status == "created";
             let after = if succeeded { before + expected_changes(operation, condition) } else { before };
             // These operations change how her usage is reported, not her past payments.
-            let resets = matches!(operation, Act::SetRule | Act::EndRule | Act::SetCustomer) && succeeded;
+            let resets = matches!(
+                operation,
+                CustomerAction::SetRule | CustomerAction::EndRule | CustomerAction::SetCustomer
+            ) && succeeded;
             if !resets {
                 assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}");
             }
@@ -568,14 +609,14 @@ fn run_table(topology: Topology, anna_moves: bool) {
             let retry_status = cluster.execute(operation);
             // Setting a limit is declarative and always succeeds. In the dollar case, other limits were set
             // in between to read her state.
-            let is_repeatable = matches!(operation, Act::Lapse | Act::SetLimit)
-                || operation == Act::SetCustomer && condition == Condition::LimitsInDollars;
+            let is_repeatable = matches!(operation, CustomerAction::Lapse | CustomerAction::SetLimit)
+                || operation == CustomerAction::SetCustomer && condition == Condition::LimitsInDollars;
             assert!(retry_status != "created" || is_repeatable, "{cell}, again");
             assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, retry: {retry_status}");
 
             if succeeded && condition != AccountClosed && cluster.reverse(operation, &cell) {
                 let residual = if operation.kind() == Resolves {
-                    expected_changes(Act::Void, condition)
+                    expected_changes(CustomerAction::Void, condition)
                 } else {
                     Observation::default()
                 };

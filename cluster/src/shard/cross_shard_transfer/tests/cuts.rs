@@ -32,12 +32,12 @@ fn both_sides_are_reported_as_of_the_cut() {
     // A client has taken the id under which the leg would normally be posted.
     let taken = step_id(payment.id, Step::LegEnd).get();
     assert_eq!(environment.out(2, &[plain(taken, customer(2, 1), customer(2, 2), 1)])[0].0, Status::Created);
-    environment.out(1, &[steps::mark_cross_shard(&flagged(TransferFlags::PENDING, payment), 2)]);
+    environment.out(1, &[steps::mark_cross_shard(&with_flags(TransferFlags::PENDING, payment), 2)]);
     environment.step(1, 0, 1);
     let reserved = cut(&environment);
     environment.settle();
     let post = Transfer { pending_id: payment.id, ..plain(51, customer(1, 0), AccountId::ZERO, 30) };
-    environment.out(1, &[flagged(TransferFlags::POST_PENDING_TRANSFER, post)]);
+    environment.out(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
     let before = cut(&environment);
     environment.step(1, 0, 1);
     let after = cut(&environment);

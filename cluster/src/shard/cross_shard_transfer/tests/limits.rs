@@ -12,7 +12,7 @@ fn backpressure_applies_only_to_new_transfers_to_a_congested_shard() {
     let transfer = |id| plain(id, customer(1, 0), customer(2, 0), 1);
     let admitted = |table: &CrossShardTable| {
         board.publish(table);
-        let post = flagged(TransferFlags::POST_PENDING_TRANSFER, transfer(0));
+        let post = with_flags(TransferFlags::POST_PENDING_TRANSFER, transfer(0));
         let [to_second, to_third] = [2, 3].map(|target| steps::mark_cross_shard(&transfer(0), target));
         [to_second, to_third, post, transfer(0)].map(|event| board.admits(&[event]))
     };
@@ -48,7 +48,7 @@ fn no_transfer_can_exhaust_a_clearing_account() {
     let (rich, bea) = (open_unconstrained(&mut environment), customer(2, 0));
     for flags in [TransferFlags::NONE, TransferFlags::PENDING] {
         for amount in [LIMIT + 1, u128::MAX - 1_000] {
-            let large = flagged(flags, plain(50, rich, bea, amount));
+            let large = with_flags(flags, plain(50, rich, bea, amount));
             assert_eq!(send(&mut environment, large), Status::OverflowsCreditsPosted);
         }
     }
@@ -56,7 +56,7 @@ fn no_transfer_can_exhaust_a_clearing_account() {
     assert_eq!(send(&mut environment, plain(50, rich, bea, LIMIT + 1)), Status::ExistsWithDifferentAmount);
     // A balancing transfer moves what is available, up to the limit.
     let anna = customer(1, 0);
-    let sweep = |id| flagged(TransferFlags::BALANCING_DEBIT, plain(id, anna, bea, u128::MAX));
+    let sweep = |id| with_flags(TransferFlags::BALANCING_DEBIT, plain(id, anna, bea, u128::MAX));
     assert_eq!(send(&mut environment, sweep(51)), Status::Created);
     environment.out(1, &[plain(52, rich, anna, 1 << 127)]);
     assert_eq!(send(&mut environment, sweep(53)), Status::Created);

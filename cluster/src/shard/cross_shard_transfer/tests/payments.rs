@@ -69,7 +69,7 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
         Status::ExistsWithDifferentAmount
     );
     let void = Transfer { pending_id: transfer.id, id: TransferId::new(52), ..Transfer::default() };
-    let void = flagged(TransferFlags::VOID_PENDING_TRANSFER, void);
+    let void = with_flags(TransferFlags::VOID_PENDING_TRANSFER, void);
     assert_eq!(environment.out(1, &[void])[0].0, Status::PendingTransferNotPending);
     environment.check(&[(1, 2, transfer)]);
 }
@@ -97,7 +97,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE, &decisions);
         assert_eq!(steps::results(&late).unwrap()[0].1, Disposition::Known);
-        let sent = flagged(TransferFlags::TO_OTHER_SHARD, transfer);
+        let sent = with_flags(TransferFlags::TO_OTHER_SHARD, transfer);
         let response = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[sent]));
         assert_eq!(response, decisions);
     }
@@ -142,13 +142,13 @@ fn clients_cannot_set_cross_shard_flags() {
     let mut environment = Environment::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
     for flag in [TransferFlags::TO_OTHER_SHARD, TransferFlags::FROM_OTHER_SHARD] {
-        let local = flagged(flag, plain(70, anna, customer(1, 1), 1));
-        let across = steps::mark_cross_shard(&flagged(flag, plain(71, anna, bea, 1)), 2);
+        let local = with_flags(flag, plain(70, anna, customer(1, 1), 1));
+        let across = steps::mark_cross_shard(&with_flags(flag, plain(71, anna, bea, 1)), 2);
         let valid = steps::mark_cross_shard(&plain(72 + u128::from(flag.bits()), anna, bea, 1), 2);
         let response = environment.out(1, &[local, across, valid]);
         let rejected = (Status::ReservedFlag, Disposition::Final);
         assert_eq!(response, [rejected, rejected, (Status::Created, Disposition::InFlight)]);
-        let post = flagged(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain(73, anna, bea, 1));
+        let post = with_flags(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain(73, anna, bea, 1));
         assert_eq!(environment.out(1, &[post]), [rejected]);
     }
     environment.settle();

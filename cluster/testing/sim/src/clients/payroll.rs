@@ -339,7 +339,7 @@ impl Payroll {
     /// resubmitted transfer reuses its original entry.
     async fn submit_transfers(&mut self, transfers: Vec<Transfer>) -> ItemOutcomes {
         let indices = self.record_transfers(&transfers);
-        let message = packed(&transfers);
+        let message = pack_batch(&transfers);
         let reply = self
             .client
             .call_with_retry(|endpoint| {
@@ -392,7 +392,7 @@ impl Payroll {
         self.record_transfers(&transfers);
         self.client.context.trace.cover("payment file command delayed");
         self.orphaned.push(tokio::spawn(async move {
-            let call = endpoint.gateway.submit_packed(packed(&transfers));
+            let call = endpoint.gateway.submit_packed(pack_batch(&transfers));
             tokio::select! {
                 biased;
                 () = endpoint.disk_session.ended() => {}
@@ -402,7 +402,7 @@ impl Payroll {
     }
 }
 
-fn packed(transfers: &[Transfer]) -> wire::PackedBatch {
+fn pack_batch(transfers: &[Transfer]) -> wire::PackedBatch {
     let records = records::pack_transfers(transfers);
     wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records }
 }

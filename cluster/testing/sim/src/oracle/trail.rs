@@ -71,7 +71,7 @@ enum TransferRoute {
     CrossShard(u32, u32),
 }
 
-fn clearing(source: u32, target: u32, transfer: &Transfer) -> AccountId {
+fn clearing_account_of(source: u32, target: u32, transfer: &Transfer) -> AccountId {
     clearing_account(source, target, transfer.ledger).unwrap_or(AccountId::ZERO)
 }
 
@@ -237,7 +237,7 @@ impl Tracer<'_> {
             {
                 // On the source shard, the clearing account takes the place of the payee.
                 let mut request = requests[0].clone();
-                let clearing = clearing(source, target, &request.transfer);
+                let clearing = clearing_account_of(source, target, &request.transfer);
                 request.transfer.credit_account_id = clearing;
                 self.trace_local(source, &[request], first, &[(result.timestamp, status)], window);
             }
@@ -316,7 +316,7 @@ impl Tracer<'_> {
                 window,
             );
         }
-        let clearing = clearing(source, target, &requested);
+        let clearing = clearing_account_of(source, target, &requested);
         let hold = Transfer {
             credit_account_id: clearing,
             flags: requested.flags.with(TransferFlags::PENDING),
@@ -382,7 +382,7 @@ impl Tracer<'_> {
         window: (u64, u64),
     ) {
         let requested = request.transfer;
-        let clearing = clearing(source, target, &requested);
+        let clearing = clearing_account_of(source, target, &requested);
         let (outgoing, incoming) = (
             Transfer { credit_account_id: clearing, ..requested },
             Transfer { debit_account_id: clearing, ..requested },

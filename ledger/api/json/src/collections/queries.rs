@@ -83,7 +83,7 @@ fn optional<T>(
 }
 
 /// Parses a number up to `max`. An absent field is zero.
-fn bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
+fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
     let number = optional(json, name, integer::<u32>)?.unwrap_or_default();
     if number <= max {
         Ok(number)
@@ -180,11 +180,11 @@ impl ReportRequest for WorkListQuery {
             values(fields, names)?;
         Ok(Self {
             filter: filter([products, officer, branch])?,
-            days_min: bounded(days_min, "days_min", u32::MAX)?,
+            days_min: parse_bounded(days_min, "days_min", u32::MAX)?,
             days_max: optional(days_max, "days_max", integer::<u32>)?,
             amount_min: optional(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
             sort: optional(sort, "sort", work_order)?.unwrap_or_default(),
-            limit: bounded(limit, "limit", PAGE_LOANS_MAX)?,
+            limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
             after: optional(after, "after", cursor)?,
         })
     }
@@ -221,8 +221,8 @@ impl ReportRequest for DuesQuery {
             values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
         Ok(Self {
             filter: filter([products, officer, branch])?,
-            days: bounded(days, "days", DUE_DAYS_MAX)?,
-            limit: bounded(limit, "limit", PAGE_LOANS_MAX)?,
+            days: parse_bounded(days, "days", DUE_DAYS_MAX)?,
+            limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
             after: optional(after, "after", cursor)?,
         })
     }
@@ -254,7 +254,7 @@ impl ReportRequest for PortfolioQuery {
             filter: filter([products, officer, branch])?,
             by: optional(by, "by", group_by)?.unwrap_or_default(),
             as_of: optional(as_of, "as_of", month_end)?,
-            months: bounded(months, "months", MONTHS_MAX)?,
+            months: parse_bounded(months, "months", MONTHS_MAX)?,
         })
     }
 

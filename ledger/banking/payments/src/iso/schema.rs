@@ -134,7 +134,7 @@ const fn optional(name: &'static str, content: ContentModel, tag: Tag) -> Elemen
     ElementDecl { min: 0, ..required(name, content, tag) }
 }
 
-const fn repeated(
+const fn repeated_element(
     name: &'static str,
     content: ContentModel,
     (min, max): (u16, u16),
@@ -162,7 +162,7 @@ const fn skip(name: &'static str) -> ElementDecl {
 }
 
 const fn skip_many(name: &'static str, max: u16) -> ElementDecl {
-    repeated(name, Any, (0, max), Tag::None)
+    repeated_element(name, Any, (0, max), Tag::None)
 }
 
 /// The maximum length of a date, which may include a time zone: `2026-03-02+01:00`.
@@ -177,20 +177,20 @@ pub(super) const DIRECT_DEBIT: &[ElementDecl] = &[required("CstmrDrctDbtInitn", 
 
 const TRANSFERS: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
-    repeated("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), Tag::Block),
+    repeated_element("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), Tag::Block),
     since_second(skip_many("SplmtryData", UNBOUNDED)),
 ];
 
 const DEBITS: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
-    repeated("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), Tag::Block),
+    repeated_element("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), Tag::Block),
     since_second(skip_many("SplmtryData", UNBOUNDED)),
 ];
 
 const GROUP_HEADER: &[ElementDecl] = &[
     required("MsgId", Text(35), Tag::MessageId),
     required("CreDtTm", Text(40), Tag::Created),
-    repeated("Authstn", Choice(AUTHORISATION), (0, 2), Tag::None),
+    repeated_element("Authstn", Choice(AUTHORISATION), (0, 2), Tag::None),
     required("NbOfTxs", Text(15), Tag::Count),
     optional("CtrlSum", Text(20), Tag::Sum),
     required("InitgPty", Sequence(PARTY), Tag::Initiator),
@@ -216,7 +216,7 @@ const ORGANISATION_ID: &[ElementDecl] = &[
     first_only(optional("BICOrBEI", Text(11), Tag::PartyId)),
     since_second(optional("AnyBIC", Text(11), Tag::PartyId)),
     since_second(optional("LEI", Text(20), Tag::PartyId)),
-    repeated("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), Tag::None),
+    repeated_element("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), Tag::None),
 ];
 
 const OTHER_PARTY_ID: &[ElementDecl] =
@@ -242,7 +242,7 @@ const TRANSFER_BLOCK: &[ElementDecl] = &[
     optional("ChrgBr", Text(4), Tag::None),
     optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     skip("ChrgsAcctAgt"),
-    repeated("CdtTrfTxInf", Sequence(TRANSFER), (1, UNBOUNDED), Tag::Item),
+    repeated_element("CdtTrfTxInf", Sequence(TRANSFER), (1, UNBOUNDED), Tag::Item),
 ];
 
 const DEBIT_BLOCK: &[ElementDecl] = &[
@@ -263,7 +263,7 @@ const DEBIT_BLOCK: &[ElementDecl] = &[
     optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     skip("ChrgsAcctAgt"),
     optional("CdtrSchmeId", Any, Tag::CreditorScheme),
-    repeated("DrctDbtTxInf", Sequence(DEBIT), (1, UNBOUNDED), Tag::Item),
+    repeated_element("DrctDbtTxInf", Sequence(DEBIT), (1, UNBOUNDED), Tag::Item),
 ];
 
 const DAY_OR_INSTANT: &[ElementDecl] =
@@ -372,8 +372,8 @@ const DEBIT: &[ElementDecl] = &[
 ];
 
 const REMITTANCE: &[ElementDecl] = &[
-    repeated("Ustrd", Text(140), (0, UNBOUNDED), Tag::Unstructured),
-    repeated("Strd", Sequence(STRUCTURED), (0, UNBOUNDED), Tag::None),
+    repeated_element("Ustrd", Text(140), (0, UNBOUNDED), Tag::Unstructured),
+    repeated_element("Strd", Sequence(STRUCTURED), (0, UNBOUNDED), Tag::None),
 ];
 
 const STRUCTURED: &[ElementDecl] = &[
@@ -384,7 +384,7 @@ const STRUCTURED: &[ElementDecl] = &[
     skip("Invcee"),
     since_second(skip("TaxRmt")),
     since_second(skip("GrnshmtRmt")),
-    repeated("AddtlRmtInf", Text(140), (0, 3), Tag::Remittance),
+    repeated_element("AddtlRmtInf", Text(140), (0, 3), Tag::Remittance),
 ];
 
 const CREDITOR_REFERENCE: &[ElementDecl] = &[skip("Tp"), optional("Ref", Text(35), Tag::Reference)];

@@ -186,7 +186,7 @@ impl EventState<'_> {
             Event::GeneralRef(name) => {
                 let character = match name.resolve_char_ref().map_err(|error| error.to_string())? {
                     Some(character) => character,
-                    None => predefined(&name.into_inner())?,
+                    None => predefined_entity(&name.into_inner())?,
                 };
                 self.push(character.encode_utf8(&mut [0; 4]))?;
             }
@@ -251,7 +251,7 @@ impl EventState<'_> {
     }
 }
 
-fn predefined(name: &str) -> Result<char, String> {
+fn predefined_entity(name: &str) -> Result<char, String> {
     Ok(match name {
         "amp" => '&',
         "lt" => '<',

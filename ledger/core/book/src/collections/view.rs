@@ -377,7 +377,7 @@ impl<'a> CollectionsView<'a> {
                 add(month_end, (total.product, total.team, measure, total.detail), tally);
             }
         }
-        let (closing, current) = self.unrecorded(&selection, with_current);
+        let (closing, current) = self.unrecorded_totals(&selection, with_current);
         if let Some((month_end, tallies)) = closing.filter(|(month_end, _)| is_wanted(month_end)) {
             for (key, tally) in tallies {
                 add(month_end, key, tally);
@@ -401,7 +401,11 @@ impl<'a> CollectionsView<'a> {
 
     /// Calculates the totals that are not stored yet: those of a month-end that day-end is still recording,
     /// and optionally those of the current month.
-    fn unrecorded(self, selection: &ScanFilter<'_>, with_current: bool) -> (Option<(Day, Tallies)>, Tallies) {
+    fn unrecorded_totals(
+        self,
+        selection: &ScanFilter<'_>,
+        with_current: bool,
+    ) -> (Option<(Day, Tallies)>, Tallies) {
         let (book, today, mut current) = (self.book, self.book.loans.today(), Tallies::new());
         let (mut pass, mut measured) = (self.register.pass.clone(), BTreeMap::new());
         if let Some(pass) = &mut pass {

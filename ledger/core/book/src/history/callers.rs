@@ -42,14 +42,14 @@ impl Book {
     /// caller.
     #[inline]
     pub(crate) fn record_caller(&mut self) {
-        let Callers { current: current_caller, recorded: told } = &self.callers;
-        let Some(since) = told.since else { return };
-        if *current_caller == told.name {
-            let distance = self.tail.next_number().get().saturating_sub(told.told_at.get());
+        let Callers { current: current_caller, recorded } = &self.callers;
+        let Some(since) = recorded.since else { return };
+        if *current_caller == recorded.name {
+            let distance = self.tail.next_number().get().saturating_sub(recorded.told_at.get());
             // If no caller was ever named, there is nothing to search for. Earlier behaviour versions never
             // repeated the record for an anonymous caller.
             let is_anonymous = current_caller.is_empty()
-                && (told.told_at == since || !self.behaviour().repeats_anonymous_caller_records());
+                && (recorded.told_at == since || !self.behaviour().repeats_anonymous_caller_records());
             if distance < CALLER_RECORD_INTERVAL || is_anonymous {
                 return;
             }

@@ -67,7 +67,7 @@ fn values(table: &LargeTable) -> Vec<u64> {
     table.values().map(|record| record[31][31]).collect()
 }
 
-fn fed(table: &LargeTable) -> Vec<u8> {
+fn digest_input(table: &LargeTable) -> Vec<u8> {
     let mut bytes = Vec::new();
     table.feed(2, &mut |part| bytes.extend_from_slice(part));
     bytes
@@ -102,7 +102,7 @@ fn eviction_changes_no_record_checkpoint_or_digest() {
     }
     assert!(most_evicted > 50, "only {most_evicted} records were evicted");
     assert!(table.allocated_bytes() < plain.allocated_bytes() / 3);
-    assert!(fed(&table) == fed(&plain));
+    assert!(digest_input(&table) == digest_input(&plain));
 }
 
 #[test]

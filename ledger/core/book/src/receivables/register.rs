@@ -78,7 +78,7 @@ pub(super) fn to_u32(position: usize) -> u32 {
 }
 
 /// Converts the slots that a stored index returned.
-fn stored(slots: Vec<u64>) -> impl Iterator<Item = u32> {
+fn stored_slots(slots: Vec<u64>) -> impl Iterator<Item = u32> {
     slots.into_iter().filter_map(|slot| u32::try_from(slot).ok())
 }
 
@@ -88,7 +88,7 @@ impl Receivables {
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<u32> {
-        self.by_id.get(&id).copied().or_else(|| stored(self.claims.ids[BY_ID].find(id)).max())
+        self.by_id.get(&id).copied().or_else(|| stored_slots(self.claims.ids[BY_ID].find(id)).max())
     }
 
     /// Returns the debtor of a claim, even if another shard serves the debtor's account.
@@ -107,7 +107,7 @@ impl Receivables {
 
     pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, Assignment)> {
         let recent = self.assignments_by_id.get(&id).copied();
-        let index = recent.or_else(|| stored(self.assignments.ids[BY_ID].find(id)).max())?;
+        let index = recent.or_else(|| stored_slots(self.assignments.ids[BY_ID].find(id)).max())?;
         Some((index, *self.assignment(index)))
     }
 
@@ -163,7 +163,7 @@ impl Receivables {
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + use<> {
         let recent = self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index);
         let all: BTreeSet<u32> =
-            stored(self.claims.ids[BY_ACCOUNT].find(account.get())).chain(recent).collect();
+            stored_slots(self.claims.ids[BY_ACCOUNT].find(account.get())).chain(recent).collect();
         all.into_iter()
     }
 

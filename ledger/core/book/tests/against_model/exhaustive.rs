@@ -147,7 +147,13 @@ impl Scenario {
         Transfer { flags, ..self.movement(position, debit, credit, size) }
     }
 
-    fn ending(&self, position: usize, pending: usize, flags: TransferFlags, amount: Amount) -> Transfer {
+    fn resolution_of(
+        &self,
+        position: usize,
+        pending: usize,
+        flags: TransferFlags,
+        amount: Amount,
+    ) -> Transfer {
         let pending_id = self.transfer(pending);
         Transfer { id: self.transfer(position), pending_id, flags, amount, ..Transfer::default() }
     }
@@ -173,10 +179,20 @@ impl Scenario {
                 vec![all(self.movement(position, debit, credit, One), TransferFlags::BALANCING_CREDIT)]
             }
             Post(pending, size) => {
-                vec![self.ending(position, pending, TransferFlags::POST_PENDING_TRANSFER, amount(size))]
+                vec![self.resolution_of(
+                    position,
+                    pending,
+                    TransferFlags::POST_PENDING_TRANSFER,
+                    amount(size),
+                )]
             }
             Void(pending) => {
-                vec![self.ending(position, pending, TransferFlags::VOID_PENDING_TRANSFER, Amount::ZERO)]
+                vec![self.resolution_of(
+                    position,
+                    pending,
+                    TransferFlags::VOID_PENDING_TRANSFER,
+                    Amount::ZERO,
+                )]
             }
             Chain(from, via, to) => {
                 let first =

@@ -474,15 +474,15 @@ impl Scenario {
             user_data_64: self.rng.choose(&[0, 0, 0, 1]),
             user_data_32: self.rng.choose(&[0, 0, 0, 1]),
             timeout: TimeoutSeconds::new(if self.rng.once_in(80) { 1 } else { timeout }),
-            ledger: LedgerCode::new(if absent { 0 } else { self.mostly(156, &[840, 0]) }),
-            code: Code::new(if absent { 0 } else { self.mostly(1, &[2, 0]) }),
+            ledger: LedgerCode::new(if absent { 0 } else { self.mostly_valid(156, &[840, 0]) }),
+            code: Code::new(if absent { 0 } else { self.mostly_valid(1, &[2, 0]) }),
             flags,
             timestamp: self.client_timestamp(imported),
         }
     }
 
     /// Returns the valid value, or occasionally an invalid one.
-    fn mostly<T: Copy>(&mut self, valid: T, invalid: &[T]) -> T {
+    fn mostly_valid<T: Copy>(&mut self, valid: T, invalid: &[T]) -> T {
         if self.rng.once_in(100) { self.rng.choose(invalid) } else { valid }
     }
 

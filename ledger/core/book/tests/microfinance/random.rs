@@ -189,7 +189,7 @@ impl Market {
     }
 
     /// Runs a step and checks the invariants.
-    fn checked(&mut self, kind: StepKind, step: impl FnOnce(&mut Self)) {
+    fn run_checked(&mut self, kind: StepKind, step: impl FnOnce(&mut Self)) {
         let before: Vec<_> = self.bank.book.takings_loans().collect();
         step(self);
         check_step(&self.bank, &before, kind);
@@ -261,7 +261,7 @@ fn random_sequences_match_the_model() {
                 47..=62 => StepKind::DayEnd,
                 _ => StepKind::Other,
             };
-            market.checked(kind, |market| match choice {
+            market.run_checked(kind, |market| match choice {
                 0..=7 => market.operate(index, choice),
                 8..=19 => market.lend(index),
                 20..=34 => market.reverse(index),
@@ -278,7 +278,7 @@ fn random_sequences_match_the_model() {
             });
             market.check();
         }
-        market.checked(StepKind::Other, Market::recover_everything);
+        market.run_checked(StepKind::Other, Market::recover_everything);
         market.bank.check_timestamps();
     }
 }
@@ -307,7 +307,7 @@ fn year_of_vendors_with_good_and_bad_months_breaks_no_invariant() {
                 _ => {}
             }
         }
-        market.checked(StepKind::DayEnd, |market| market.close_days(1));
+        market.run_checked(StepKind::DayEnd, |market| market.close_days(1));
         if today % 7 == 0 {
             market.check();
         }

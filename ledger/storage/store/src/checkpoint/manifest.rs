@@ -210,7 +210,7 @@ mod tests {
         Manifest { generation: 12, header: b"header".to_vec(), pages }
     }
 
-    fn resealed(mut bytes: Vec<u8>) -> Vec<u8> {
+    fn with_valid_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
         let checksum = crc32c::crc32c(&bytes[CHECKSUM_FROM..]);
         bytes[12..16].copy_from_slice(&checksum.to_le_bytes());
         bytes
@@ -246,7 +246,7 @@ mod tests {
         for item in bytes[HEAD_BYTES + 6..].as_chunks_mut::<ENTRY_BYTES>().0 {
             item[18..20].fill(0);
         }
-        let manifest = Manifest::decode(&resealed(bytes), 12).unwrap();
+        let manifest = Manifest::decode(&with_valid_checksum(bytes), 12).unwrap();
         let location = manifest.pages.values().map(|location| (location.offset(), location.bytes));
         assert!(location.eq((0..5).map(|page| ((9 - page) * 65_536, 65_536))));
     }
@@ -270,7 +270,7 @@ mod tests {
         let mut bytes = manifest().encode();
         let first = HEAD_BYTES + 6;
         bytes.copy_within(first..first + ENTRY_BYTES, first + ENTRY_BYTES);
-        let text = Manifest::decode(&resealed(bytes), 12).unwrap_err().to_string();
+        let text = Manifest::decode(&with_valid_checksum(bytes), 12).unwrap_err().to_string();
         assert!(text.contains("out of order"), "{text}");
     }
 
@@ -288,7 +288,7 @@ mod tests {
             bytes[..8].copy_from_slice(&MAGIC);
             bytes[8] = 1;
             bytes[16..24].copy_from_slice(&5_u64.to_le_bytes());
-            if let Ok(manifest) = Manifest::decode(&resealed(bytes.clone()), 5) {
+            if let Ok(manifest) = Manifest::decode(&with_valid_checksum(bytes.clone()), 5) {
                 prop_assert!(manifest.header.len() + manifest.pages.len() * ENTRY_BYTES <= bytes.len());
             }
         }

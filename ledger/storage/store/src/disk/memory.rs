@@ -126,7 +126,7 @@ fn injected_error() -> io::Error {
     io::Error::other("injected input/output error")
 }
 
-fn halted() -> io::Error {
+fn halted_error() -> io::Error {
     io::Error::other("the machine has stopped")
 }
 
@@ -134,7 +134,7 @@ impl State {
     /// Counts a call and returns its outcome.
     fn call(&mut self, call: Call) -> io::Result<CallOutcome> {
         if self.halted {
-            return Err(halted());
+            return Err(halted_error());
         }
         self.calls += 1;
         let mut due = None;
@@ -165,17 +165,17 @@ impl State {
         finish(&outcome)
     }
 
-    fn linked(&self) -> BTreeSet<usize> {
+    fn linked_files(&self) -> BTreeSet<usize> {
         self.names.values().chain(self.names_durable.values()).copied().collect()
     }
 
     fn used_bytes(&self) -> u64 {
-        self.linked().into_iter().map(|content| self.contents[content].size()).sum()
+        self.linked_files().into_iter().map(|content| self.contents[content].size()).sum()
     }
 
     fn check_capacity(&self, content: usize, size: u64) -> io::Result<()> {
         let Some(capacity) = self.capacity else { return Ok(()) };
-        let linked = self.linked();
+        let linked = self.linked_files();
         let mut used: u64 =
             linked.iter().filter(|&&other| other != content).map(|&other| self.contents[other].size()).sum();
         used += size.max(self.contents[content].size());
@@ -196,7 +196,7 @@ fn finish(outcome: &CallOutcome) -> io::Result<()> {
     match outcome {
         CallOutcome::Proceed => Ok(()),
         CallOutcome::Tear(_) => Err(injected_error()),
-        CallOutcome::Halt => Err(halted()),
+        CallOutcome::Halt => Err(halted_error()),
     }
 }
 
@@ -291,7 +291,7 @@ impl Disk for MemoryDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
         let state = self.state();
         if state.halted {
-            return Err(halted());
+            return Err(halted_error());
         }
         let content = *state.names.get(path).ok_or(io::ErrorKind::NotFound)?;
         Ok(Arc::new(MemoryFile { disk: self.clone(), content, epoch: state.epoch }))
@@ -312,7 +312,7 @@ impl Disk for MemoryDisk {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         let state = &mut *self.state();
         if state.halted {
-            return Err(halted());
+            return Err(halted_error());
         }
         for directory in path.ancestors().filter(|ancestor| *ancestor != Path::new("")) {
             if state.names.contains_key(directory) {
@@ -326,7 +326,7 @@ impl Disk for MemoryDisk {
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
         let state = self.state();
         if state.halted {
-            return Err(halted());
+            return Err(halted_error());
         }
         state.check_directory(&directory.join("any"))?;
         let paths = state.names.keys().chain(&state.directories);
@@ -377,7 +377,7 @@ struct MemoryFile {
 impl MemoryFile {
     fn state(&self) -> io::Result<MutexGuard<'_, State>> {
         let state = self.disk.state();
-        if state.epoch == self.epoch && !state.halted { Ok(state) } else { Err(halted()) }
+        if state.epoch == self.epoch && !state.halted { Ok(state) } else { Err(halted_error()) }
     }
 }
 

@@ -40,7 +40,7 @@ impl IdSpans {
     }
 
     /// Returns ranges that contain every id of one range.
-    fn covering(span: IdSpan) -> Self {
+    fn covering_ranges(span: IdSpan) -> Self {
         let mut spans = Self::default();
         let Some(Span { min, max }) = span else { return spans };
         let bounds = (1..).map_while(first_of).flat_map(|first| [first - 1, first]).map(TransferId::new);
@@ -116,8 +116,10 @@ impl Spans {
         for spans in &mut all.0 {
             if cursor.byte()? != 0 {
                 let (min, max) = (cursor.wide_varint()?, cursor.wide_varint()?);
-                *spans =
-                    IdSpans::covering(Some(Span { min: TransferId::new(min), max: TransferId::new(max) }));
+                *spans = IdSpans::covering_ranges(Some(Span {
+                    min: TransferId::new(min),
+                    max: TransferId::new(max),
+                }));
             }
         }
         Ok(all)
@@ -151,7 +153,7 @@ mod tests {
             (0..128).flat_map(|bit| [1_u128 << bit, u128::MAX >> bit]).map(TransferId::new).collect();
         for (min, max) in [(1, u128::MAX), (200, 1 << 90), (1 << 127, u128::MAX - 1), (7, 7)] {
             let (min, max) = (TransferId::new(min), TransferId::new(max));
-            let spans = IdSpans::covering(Some(Span { min, max }));
+            let spans = IdSpans::covering_ranges(Some(Span { min, max }));
             assert!(ids.iter().all(|id| spans.contains(*id) == (min..=max).contains(id)), "{min} to {max}");
         }
     }

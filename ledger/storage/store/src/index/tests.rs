@@ -34,7 +34,7 @@ fn segment_run(disk: &MemoryDisk, segment: u32) -> Arc<Run> {
     write_run(disk, &run_name(&(segment..=segment)), &encoded(segment))
 }
 
-fn merged(disk: &MemoryDisk, runs: &[Arc<Run>]) -> Arc<Run> {
+fn merge_all(disk: &MemoryDisk, runs: &[Arc<Run>]) -> Arc<Run> {
     let mut bytes = Vec::new();
     merge(runs, |part| {
         bytes.extend_from_slice(part);
@@ -75,7 +75,7 @@ fn merged_run_matches_its_inputs() {
     for first in [0usize, 8] {
         let due = next_merge_group(&runs, u32::MAX).unwrap();
         assert_eq!(*due[0].segments(), u32::try_from(first).unwrap()..=u32::try_from(first).unwrap());
-        let merged = merged(&disk, due);
+        let merged = merge_all(&disk, due);
         runs.retain(|run| run.length() > 1 || !merged.segments().contains(run.segments().start()));
         runs.insert(first / 8, merged);
     }
@@ -133,7 +133,7 @@ fn posting_by_the_bank_does_not_make_a_run_relevant_to_later_ids() {
             write_run(&disk, &run_name(&(segment..=segment)), &entries.encode())
         })
         .collect();
-    let runs = [merged(&disk, &runs)];
+    let runs = [merge_all(&disk, &runs)];
     let calls = disk.calls();
     assert!(find(&runs, KeyKind::Id, &[1_008, 1 << 100, bank + 8].map(TransferId::new)).is_empty());
     assert_eq!(disk.calls(), calls, "neither the filter nor a block is read");

@@ -8,7 +8,7 @@
 //! **Invariants.** Nothing is rewritten: the archived file has the same bytes and name. A corrupt segment is
 //! not moved, because it can still be compared and repaired in place.
 
-use super::{Journal, JournalError, locked};
+use super::{Journal, JournalError, lock_ignoring_poison};
 use fen_book::Timestamp;
 
 /// The result of archiving a segment.
@@ -25,7 +25,7 @@ pub enum ArchiveOutcome {
 impl Journal {
     /// Moves a segment to the archive if all its records have timestamps before `before`.
     pub fn archive_segment(&self, number: u32, before: Timestamp) -> Result<ArchiveOutcome, JournalError> {
-        let _guard = locked(&self.sealing);
+        let _guard = lock_ignoring_poison(&self.sealing);
         let view = self.view();
         let meta = self.segment_meta(&view, number)?;
         if meta.zone.timestamps.max >= before {

@@ -1,7 +1,7 @@
 //! The journal's files. Each is written in full under a temporary name and then renamed, and is opened on
 //! demand.
 
-use super::{JournalError, SegmentMeta, locked};
+use super::{JournalError, SegmentMeta, lock_ignoring_poison};
 use crate::background::WRITE_CHUNK_BYTES;
 use crate::disk::Disk;
 use crate::index::{Run, SegmentEntries, parse_run_name, run_name};
@@ -288,17 +288,17 @@ impl OpenSegments {
         number: u32,
         open: impl FnOnce() -> Result<Arc<Segment>, JournalError>,
     ) -> Result<Arc<Segment>, JournalError> {
-        if let Some(segment) = locked(&self.cache).find(number) {
+        if let Some(segment) = lock_ignoring_poison(&self.cache).find(number) {
             return Ok(segment);
         }
         let segment = open()?;
-        locked(&self.cache).insert(number, Arc::clone(&segment));
+        lock_ignoring_poison(&self.cache).insert(number, Arc::clone(&segment));
         Ok(segment)
     }
 
     /// Closes a segment whose file has been replaced.
     pub(super) fn evict(&self, number: u32) {
-        locked(&self.cache).segments.remove(&number);
+        lock_ignoring_poison(&self.cache).segments.remove(&number);
     }
 }
 

@@ -10,7 +10,7 @@
 //! The file is only a cache, and is rebuilt if it is corrupt, foreign or lost. Tested in `journal/tests` and
 //! by every proof.
 
-use super::{Journal, JournalError, locked};
+use super::{Journal, JournalError, lock_ignoring_poison};
 use crate::segment::{BLOCK_RECORDS, SegmentHash, SegmentReader, block_of, narrow};
 use fen_book::CHUNK_RECORDS;
 use fen_proof::TreeHash;
@@ -82,7 +82,7 @@ impl Journal {
     /// Returns the Merkle root of one segment's records. It is computed once per segment.
     pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalError> {
         let hash = self.segment_meta(&self.view(), number)?.hash;
-        let mut roots = locked(&self.roots);
+        let mut roots = lock_ignoring_poison(&self.roots);
         if !roots.is_loaded {
             let bytes = self.files.read(FILE)?;
             roots.by_segment = bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default();
@@ -101,7 +101,7 @@ impl Journal {
 
     /// Persists the computed roots, so that later callers need not recompute them.
     pub fn persist_record_roots(&self) -> Result<(), JournalError> {
-        let mut roots = locked(&self.roots);
+        let mut roots = lock_ignoring_poison(&self.roots);
         if roots.is_dirty {
             let bytes = roots.to_bytes();
             self.files.write(FILE, |write| write(&bytes))?;

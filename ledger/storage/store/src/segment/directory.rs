@@ -107,10 +107,10 @@ impl Directory {
 
     /// Returns whether the sections are contiguous from the header to the directory.
     fn is_in_order(&self, directory_start: u32) -> bool {
-        let pieces = [&self.block_ends, &self.account_page_ends, &self.opening_page_ends];
+        let end_lists = [&self.block_ends, &self.account_page_ends, &self.opening_page_ends];
         let mut last = HEADER_BYTES;
         let mut is_increasing = true;
-        for end in pieces.into_iter().flatten() {
+        for end in end_lists.into_iter().flatten() {
             is_increasing &= *end > last;
             last = *end;
         }

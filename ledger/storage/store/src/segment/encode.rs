@@ -164,7 +164,7 @@ impl<'a> SegmentEncoder<'a> {
     }
 
     /// Returns the amount that the record at `position` released in excess of what it posted.
-    fn released(&mut self, position: usize, record: &Transfer) -> Amount {
+    fn released_excess(&mut self, position: usize, record: &Transfer) -> Amount {
         let Some((next, rest)) = self.part_posts.split_first() else { return Amount::ZERO };
         if next.position != narrow(position) {
             assert!(next.position > narrow(position), "partial posts must be sorted by position");
@@ -182,7 +182,7 @@ impl<'a> SegmentEncoder<'a> {
             let mut timestamps = Span { min: records[0].timestamp, max: records[0].timestamp };
             for (row, record) in records.iter().enumerate() {
                 let references = self.references[first + row];
-                let released = self.released(first + row, record);
+                let released = self.released_excess(first + row, record);
                 rows.set(row, record, references, released);
                 timestamps.min = timestamps.min.min(record.timestamp);
                 timestamps.max = timestamps.max.max(record.timestamp);

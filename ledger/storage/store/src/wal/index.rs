@@ -187,7 +187,7 @@ mod tests {
         LogIndex::new(value)
     }
 
-    fn filled() -> GroupIndex {
+    fn filled_index() -> GroupIndex {
         let mut entries = GroupIndex::new();
         for value in 10..20 {
             entries.insert(GROUP, index(value), location(value / 5)).unwrap();
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn entries_must_be_contiguous() {
-        let mut entries = filled();
+        let mut entries = filled_index();
         assert_eq!(entries.get(GROUP, index(13)), Some(location(2)));
         assert_eq!(entries.get(GROUP, index(9)), None);
         assert_eq!(entries.get(GROUP, index(20)), None);
@@ -213,7 +213,7 @@ mod tests {
 
     #[test]
     fn truncated_entries_can_be_replaced() {
-        let mut entries = filled();
+        let mut entries = filled_index();
         entries.truncate(GROUP, index(15));
         assert_eq!(entries.last(GROUP).unwrap().0, index(14));
         entries.insert(GROUP, index(15), location(9)).unwrap();
@@ -225,7 +225,7 @@ mod tests {
 
     #[test]
     fn purge_point_only_advances() {
-        let mut entries = filled();
+        let mut entries = filled_index();
         entries.purge(GROUP, index(14), 2);
         entries.purge(GROUP, index(12), 1);
         assert_eq!(entries.purged(GROUP), Some((index(14), 2)));

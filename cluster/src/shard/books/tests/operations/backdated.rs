@@ -6,23 +6,23 @@ use super::*;
 
 /// The expected status of a loan event that is backdated before the last event, which is dated today. Events
 /// are validated against each other in date order.
-const BACKDATED_CASES: &[(Act, &str, &str)] = &[
-    (Act::Repay, "created", "the money may have arrived earlier"),
-    (Act::Prepay, "created", "the money may have arrived earlier"),
-    (Act::Charge, "created", "the loan existed"),
-    (Act::Waive, "exceeds_owed", "nothing was charged by then"),
-    (Act::Recover, "loan_not_written_off", "it was not written off by then"),
-    (Act::ChargeBack, "exceeds_repaid", "nothing was repaid by then"),
-    (Act::Refund, "exceeds_overpaid", "nothing was overpaid by then"),
-    (Act::Reschedule, "created", "the loan existed"),
-    (Act::ChargeOff, "created", "the loan existed"),
-    (Act::WriteOff, "created", "the loan existed"),
-    (Act::SellLoan, "created", "the loan existed"),
-    (Act::WaiveDebt, "created", "the loan existed"),
-    (Act::SettleLoan, "created", "the loan existed"),
+const BACKDATED_CASES: &[(CustomerAction, &str, &str)] = &[
+    (CustomerAction::Repay, "created", "the money may have arrived earlier"),
+    (CustomerAction::Prepay, "created", "the money may have arrived earlier"),
+    (CustomerAction::Charge, "created", "the loan existed"),
+    (CustomerAction::Waive, "exceeds_owed", "nothing was charged by then"),
+    (CustomerAction::Recover, "loan_not_written_off", "it was not written off by then"),
+    (CustomerAction::ChargeBack, "exceeds_repaid", "nothing was repaid by then"),
+    (CustomerAction::Refund, "exceeds_overpaid", "nothing was overpaid by then"),
+    (CustomerAction::Reschedule, "created", "the loan existed"),
+    (CustomerAction::ChargeOff, "created", "the loan existed"),
+    (CustomerAction::WriteOff, "created", "the loan existed"),
+    (CustomerAction::SellLoan, "created", "the loan existed"),
+    (CustomerAction::WaiveDebt, "created", "the loan existed"),
+    (CustomerAction::SettleLoan, "created", "the loan existed"),
 ];
 
-fn backdated(operation: Act) -> String {
+fn backdated(operation: CustomerAction) -> String {
     request_for(operation).replacen('{', r#"{"effective_on":"2025-12-20","#, 1)
 }
 
@@ -53,7 +53,7 @@ fn backdated_events_are_validated_in_date_order() {
 /// After the reversal, every account matches a bank in which the operation never happened.
 #[test]
 fn late_reversal_restores_all_balances() {
-    let operations = ACTS
+    let operations = ACTIONS
         .iter()
         .filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
     for (operation, layout) in operations
@@ -85,9 +85,11 @@ fn reversing_a_sale_refunds_its_discount() {
     for layout in [Topology::OneBook, Topology::TwoShards] {
         let [mut fixture, mut control] = [true, false].map(|is_executed| {
             let mut fixture = Fixture::new(layout, true);
-            fixture.set_up(Act::SellPart);
+            fixture.set_up(CustomerAction::SellPart);
             if is_executed {
-                fixture.send_ok(&request_for(Act::SellPart).replace(r#""price":"100""#, r#""price":"60""#));
+                fixture.send_ok(
+                    &request_for(CustomerAction::SellPart).replace(r#""price":"100""#, r#""price":"60""#),
+                );
             }
             fixture.close_through("2026-06-30");
             fixture
@@ -95,8 +97,9 @@ fn reversing_a_sale_refunds_its_discount() {
         let earned =
             fixture.ledger().into_iter().filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
         assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "some discount has been earned by now");
-        let reversal =
-            reversal_request(Act::SellPart).unwrap().replace(r#""price":"100""#, r#""price":"60""#);
+        let reversal = reversal_request(CustomerAction::SellPart)
+            .unwrap()
+            .replace(r#""price":"100""#, r#""price":"60""#);
         fixture.send_ok(&reversal);
         for fixture in [&mut fixture, &mut control] {
             fixture.close_through("2026-07-02");

@@ -73,7 +73,7 @@ impl Fixture {
         let mut bank = Bank::new();
         bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
         let customers_moving =
-            |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving().holds(*id) == moves);
+            |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving_slots().holds(*id) == moves);
         let (anna, mut others) = (customers_moving(moves).next().unwrap(), customers_moving(!moves));
         let second = AccountId::new(anna.get() + 1);
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -162,11 +162,15 @@ impl Fixture {
             ExecCommand::OpenAccounts(events) => {
                 let response = self.bank.apply(home, book_kind::OPEN_ACCOUNTS, events.as_bytes());
                 let outcome = wire::Openings::decode(&response[..]).unwrap().openings.remove(0);
-                leaked(if outcome.transfer_name.is_empty() { outcome.name } else { outcome.transfer_name })
+                leak_status_name(if outcome.transfer_name.is_empty() {
+                    outcome.name
+                } else {
+                    outcome.transfer_name
+                })
             }
             ExecCommand::SetLimits(events) => {
                 let response = self.bank.apply(home, book_kind::SET_LIMITS, events.as_bytes());
-                match leaked(wire::Results::decode(&response[..]).unwrap().results.remove(0).name) {
+                match leak_status_name(wire::Results::decode(&response[..]).unwrap().results.remove(0).name) {
                     // Setting a limit is declarative, so a retry returns the same status.
                     "set" => "created",
                     other => other,
@@ -174,7 +178,7 @@ impl Fixture {
             }
             ExecCommand::PostPendingChains(events) => {
                 let response = self.bank.apply(home, book_kind::END_CHAINS, events.as_bytes());
-                leaked(wire::ChainResults::decode(&response[..]).unwrap().results.remove(0).name)
+                leak_status_name(wire::ChainResults::decode(&response[..]).unwrap().results.remove(0).name)
             }
             ExecCommand::Loans(_, events) => {
                 let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
@@ -199,7 +203,7 @@ impl Fixture {
     /// Applies a command on a shard and returns the status name of its first result.
     fn apply_for_status(&mut self, shard: usize, kind: u16, body: &[u8]) -> &'static str {
         let response = self.bank.apply(shard, kind, body);
-        leaked(wire::LoanReply::decode(&response[..]).unwrap().results.remove(0).name)
+        leak_status_name(wire::LoanReply::decode(&response[..]).unwrap().results.remove(0).name)
     }
 
     fn send_agreements(&mut self, mut commands: Vec<AgreementOrder>) -> &'static str {
@@ -300,7 +304,7 @@ impl Fixture {
         }
         self.set_record("");
         let observation = self.observe();
-        self.establish(circumstance, Act::Pay);
+        self.establish(circumstance, CustomerAction::Pay);
         observation
     }
 
@@ -330,13 +334,13 @@ impl Fixture {
     }
 
     /// Sets up the prerequisites of an operation.
-    pub(super) fn set_up(&mut self, operation: Act) {
+    pub(super) fn set_up(&mut self, operation: CustomerAction) {
         let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
         let needs_loan_product = matches!(
             operation.kind(),
             OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees
         );
-        if needs_loan_product || operation == Act::RepayAhead {
+        if needs_loan_product || operation == CustomerAction::RepayAhead {
             self.send_ok(&product);
         }
         for line in requests::prerequisites(operation) {
@@ -357,7 +361,7 @@ impl Fixture {
 
     /// Establishes a circumstance. Returns `false` if the rules forbid it because it would strand something
     /// that is still open.
-    pub(super) fn establish(&mut self, circumstance: Condition, operation: Act) -> bool {
+    pub(super) fn establish(&mut self, circumstance: Condition, operation: CustomerAction) -> bool {
         match circumstance {
             Condition::Unrestricted => {}
             Condition::DaysClosedAtOnce => self.close_through("2026-02-15"),
@@ -394,18 +398,22 @@ impl Fixture {
     /// Tries to close Anna's customer record. This fails while she still holds anything, with a status that
     /// names the obstacle.
     #[allow(clippy::wildcard_enum_match_arm, reason = "the other operations leave nothing open")]
-    fn close_anna(&mut self, operation: Act) -> bool {
+    fn close_anna(&mut self, operation: CustomerAction) -> bool {
         const CLOSE: &str = r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
         assert!(self.send(CLOSE).starts_with("customer_has_a_"), "Anna still has a balance");
         self.withdraw_all();
         let obstacle = match operation {
-            Act::Post | Act::PostChain | Act::Void | Act::Lapse => Some("customer_has_a_balance"),
-            Act::SetSweep | Act::EndSweep => Some("customer_has_a_deposit"),
-            Act::TakeBackPurchase | Act::SellPart | Act::TakeBackSale | Act::PassPart => {
-                Some("customer_has_a_receivable")
-            }
+            CustomerAction::Post
+            | CustomerAction::PostChain
+            | CustomerAction::Void
+            | CustomerAction::Lapse => Some("customer_has_a_balance"),
+            CustomerAction::SetSweep | CustomerAction::EndSweep => Some("customer_has_a_deposit"),
+            CustomerAction::TakeBackPurchase
+            | CustomerAction::SellPart
+            | CustomerAction::TakeBackSale
+            | CustomerAction::PassPart => Some("customer_has_a_receivable"),
             _ if requests::prerequisites(operation).iter().any(|line| line.contains("disburse"))
-                && operation != Act::Recover =>
+                && operation != CustomerAction::Recover =>
             {
                 Some("customer_has_a_loan")
             }
@@ -427,8 +435,8 @@ impl Fixture {
     }
 
     /// Executes an operation and returns the status that the client receives.
-    pub(super) fn execute(&mut self, operation: Act) -> &'static str {
-        if operation == Act::Lapse {
+    pub(super) fn execute(&mut self, operation: CustomerAction) -> &'static str {
+        if operation == CustomerAction::Lapse {
             self.bank.advance_seconds(60);
             return "created";
         }
@@ -436,7 +444,7 @@ impl Fixture {
     }
 
     /// Reverses an operation. Returns `false` if it has no reversal.
-    pub(super) fn reverse(&mut self, operation: Act, case: &str) -> bool {
+    pub(super) fn reverse(&mut self, operation: CustomerAction, case: &str) -> bool {
         let Some(reversal) = requests::reversal_request(operation) else { return false };
         assert_eq!(self.send(&reversal), "created", "{case}, reversed");
         true
@@ -452,6 +460,6 @@ impl Fixture {
 }
 
 /// Leaks a status name. There are only a few.
-fn leaked(name: String) -> &'static str {
+fn leak_status_name(name: String) -> &'static str {
     name.leak()
 }

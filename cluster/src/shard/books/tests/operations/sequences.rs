@@ -69,7 +69,7 @@ fn spending_rule_remainder_is_paid_across_shards() {
 
 /// Sends one command that contains the same event twice, and returns the status of each.
 #[allow(clippy::wildcard_enum_match_arm, reason = "every operation is one of these commands")]
-fn send_duplicated(fixture: &mut Fixture, operation: Act) -> Vec<String> {
+fn send_duplicated(fixture: &mut Fixture, operation: CustomerAction) -> Vec<String> {
     let twice = |events: &[u8]| [events, events].concat();
     let names = |results: Vec<wire::Result>| results.into_iter().map(|result| result.name).collect();
     let (number, body) = match fixture.parse(&request_for(operation)) {
@@ -114,12 +114,12 @@ fn send_duplicated(fixture: &mut Fixture, operation: Act) -> Vec<String> {
 /// A command that contains an event twice applies it once.
 #[test]
 fn duplicate_event_in_a_batch_is_applied_once() {
-    for operation in ACTS.iter().copied().filter(|operation| *operation != Act::Lapse) {
+    for operation in ACTIONS.iter().copied().filter(|operation| *operation != CustomerAction::Lapse) {
         let mut fixture = Fixture::new(Topology::OneBook, false);
         fixture.set_up(operation);
         let (before, outcomes) = (fixture.observe(), send_duplicated(&mut fixture, operation));
         let first = expected(operation, Condition::Unrestricted, Topology::OneBook).0;
-        if operation == Act::SetLimit {
+        if operation == CustomerAction::SetLimit {
             assert_eq!(outcomes, ["set", "set"]);
             continue;
         }
@@ -129,7 +129,10 @@ fn duplicate_event_in_a_batch_is_applied_once() {
             duplicate != "created" && (operation.kind() == OperationKind::Agrees || duplicate == "exists"),
             "{operation:?}: {outcomes:?}"
         );
-        if !matches!(operation, Act::SetRule | Act::EndRule | Act::SetCustomer) {
+        if !matches!(
+            operation,
+            CustomerAction::SetRule | CustomerAction::EndRule | CustomerAction::SetCustomer
+        ) {
             let after = if first == "created" {
                 before + expected_changes(operation, Condition::Unrestricted)
             } else {
@@ -141,7 +144,7 @@ fn duplicate_event_in_a_batch_is_applied_once() {
 }
 
 /// Returns the transfer for an operation in the table.
-fn transfer(fixture: &Fixture, operation: Act) -> Transfer {
+fn transfer(fixture: &Fixture, operation: CustomerAction) -> Transfer {
     let ExecCommand::CreateTransfers(events) = fixture.parse(&request_for(operation)) else {
         panic!("{operation:?} is not a transfer")
     };
@@ -152,7 +155,14 @@ fn transfer(fixture: &Fixture, operation: Act) -> Transfer {
 /// would be rejected.
 #[test]
 fn chain_is_equivalent_to_sequential_execution() {
-    let chained = [Act::Pay, Act::MoveOwn, Act::Withdraw, Act::PaidByBank, Act::PaidByShop, Act::Reserve];
+    let chained = [
+        CustomerAction::Pay,
+        CustomerAction::MoveOwn,
+        CustomerAction::Withdraw,
+        CustomerAction::PaidByBank,
+        CustomerAction::PaidByShop,
+        CustomerAction::Reserve,
+    ];
     // Whichever limit applies, Anna has enough allowance for one payment.
     let tight_limits = [
         r#","day_max":"150""#,
@@ -204,7 +214,8 @@ fn linked_openings_count_together() {
     for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
         let mut fixture = Fixture::new(Topology::OneBook, false);
         fixture.set_record(&format!(r#","balance_max":"{balance_max}""#));
-        let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(Act::OpenWithBalance)) else {
+        let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(CustomerAction::OpenWithBalance))
+        else {
             panic!("expected an account with an opening balance")
         };
         let (mut first, mut second) = (events[0], events[0]);
@@ -223,22 +234,29 @@ fn linked_openings_count_together() {
 #[test]
 fn no_operation_mixes_currencies() {
     const TRANSFERS: &str = "accounts_must_have_the_same_ledger";
-    let transfers =
-        [Act::Pay, Act::MoveOwn, Act::Withdraw, Act::Reserve, Act::PaidByBank, Act::PaidByShop, Act::BuyPart];
+    let transfers = [
+        CustomerAction::Pay,
+        CustomerAction::MoveOwn,
+        CustomerAction::Withdraw,
+        CustomerAction::Reserve,
+        CustomerAction::PaidByBank,
+        CustomerAction::PaidByShop,
+        CustomerAction::BuyPart,
+    ];
     let transfers = transfers.map(|operation| (operation, "ANNA", TRANSFERS));
     let others = [
-        (Act::ConfirmClaim, "ANNA", TRANSFERS),
-        (Act::Lend, "ANNA", "account_has_different_ledger"),
-        (Act::LendLate, "ANNA", "account_has_different_ledger"),
-        (Act::OpenLine, "ANNA", "account_has_different_ledger"),
-        (Act::OpenDeposit, "SECOND", "account_must_have_the_products_ledger"),
-        (Act::SetSweep, "SECOND", "sweep_account_not_allowed"),
+        (CustomerAction::ConfirmClaim, "ANNA", TRANSFERS),
+        (CustomerAction::Lend, "ANNA", "account_has_different_ledger"),
+        (CustomerAction::LendLate, "ANNA", "account_has_different_ledger"),
+        (CustomerAction::OpenLine, "ANNA", "account_has_different_ledger"),
+        (CustomerAction::OpenDeposit, "SECOND", "account_must_have_the_products_ledger"),
+        (CustomerAction::SetSweep, "SECOND", "sweep_account_not_allowed"),
     ];
     for layout in [Topology::OneBook, Topology::TwoShards] {
         // Across shards, the gateway checks the currency of a receivable's future holder.
-        let others = others
-            .iter()
-            .filter(|(operation, ..)| layout == Topology::OneBook || *operation != Act::ConfirmClaim);
+        let others = others.iter().filter(|(operation, ..)| {
+            layout == Topology::OneBook || *operation != CustomerAction::ConfirmClaim
+        });
         for (operation, account, expected_status) in transfers.iter().chain(others) {
             let mut fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
@@ -249,8 +267,8 @@ fn no_operation_mixes_currencies() {
             fixture.check("in another currency");
         }
         let mut fixture = Fixture::new(layout, true);
-        fixture.set_up(Act::Repay);
-        let line = request_for(Act::Repay).replacen('{', r#"{"account_id":"DOLLARS","#, 1);
+        fixture.set_up(CustomerAction::Repay);
+        let line = request_for(CustomerAction::Repay).replacen('{', r#"{"account_id":"DOLLARS","#, 1);
         assert_eq!(fixture.send(&line), "account_has_different_ledger");
     }
 }
@@ -261,9 +279,9 @@ fn no_operation_mixes_currencies() {
 fn sale_settled_by_two_gateways_is_applied_once() {
     for first_status in [Status::Created, Status::ExceedsCredits] {
         let mut fixture = Fixture::new(Topology::TwoShards, true);
-        fixture.set_up(Act::BuyPart);
+        fixture.set_up(CustomerAction::BuyPart);
         let before = fixture.observe();
-        let payment = fixture.submit_without_payment(&request_for(Act::BuyPart));
+        let payment = fixture.submit_without_payment(&request_for(CustomerAction::BuyPart));
         let is_paid = fixture.bank.pay(steps::mark_ledger_initiated(&payment)) == Status::Created;
         assert!(is_paid);
         assert_eq!(
@@ -277,7 +295,7 @@ fn sale_settled_by_two_gateways_is_applied_once() {
         assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
         assert_eq!(
             fixture.observe(),
-            before + expected_changes(Act::BuyPart, Condition::Unrestricted),
+            before + expected_changes(CustomerAction::BuyPart, Condition::Unrestricted),
             "{first_status:?}"
         );
         fixture.check("two gateways");

@@ -178,7 +178,7 @@ impl Book {
     }
 
     /// Returns the amount that a party on another shard last reported as available.
-    fn reported(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
+    fn reported_available(&self, loan_id: LoanId, party: AccountId, role: PartyRole) -> Option<Money> {
         let LoanSecurity { borrower, product_id, .. } = *self.microfinance.secured.get(&loan_id)?;
         self.microfinance.remote.state(&SecurityLink { loan_id, party, role, borrower, product_id }).available
     }
@@ -188,7 +188,7 @@ impl Book {
         if self.is_local(guarantor) {
             return self.callable_locally(guarantor, loan_id, liability);
         }
-        self.reported(loan_id, guarantor, PartyRole::Guarantor).unwrap_or(liability).min(liability)
+        self.reported_available(loan_id, guarantor, PartyRole::Guarantor).unwrap_or(liability).min(liability)
     }
 
     /// Returns a loan's cover from guarantees and from collateral.
@@ -252,7 +252,7 @@ impl Book {
         let security = self.microfinance.secured.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
         let cover = if security.is_owed {
-            let reported = self.reported(loan_id, key.0, PartyRole::Owner(key.1));
+            let reported = self.reported_available(loan_id, key.0, PartyRole::Owner(key.1));
             reported.unwrap_or_else(|| self.microfinance.pledge_cover(key, amount)).min(amount)
         } else {
             Money::ZERO
