@@ -32,10 +32,10 @@ pub(crate) use moved::{
 
 use fen_access::check::{Coverage, EffectivePermissions, EventAttributes};
 use fen_access::{Operation, Permission};
-use fen_book::batches::{BatchFile, BatchOrder};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
 use fen_book::loan::product::ProductId;
+use fen_book::payment_files::{BatchFile, BatchOrder};
 use fen_book::{Amount, LedgerCode};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 

@@ -1,11 +1,11 @@
 //! A node's configuration, read from one TOML file. Unknown keys are rejected, and the error names them.
 //!
 //! ```toml
-//! cluster = "5f0c..."                  # 32 hex digits, the same on all nodes, drawn once
-//! node = 1                             # never given to another node, nor to this one after its disk was lost
+//! cluster = "5f0c..."                  # 32 hex digits, random, generated once; the same on all nodes
+//! node = 1                             # unique and never reused, not even after this node has lost its disk
 //! data = "/var/lib/fen"
-//! peer_address = "10.0.0.1:7101"       # where this node listens for its peers
-//! client_address = "10.0.0.1:7001"     # where it listens for clients, gRPC and REST
+//! peer_address = "10.0.0.1:7101"       # the listen address for peers
+//! client_address = "10.0.0.1:7001"     # the listen address for gRPC and REST clients
 //! watch_address = "127.0.0.1:7201"     # optional: /metrics, /healthz and /readyz without certificates, on loopback
 //! zone = "rack-1"                      # optional: the failure domain; a shard's replicas are spread over zones
 //!
@@ -13,7 +13,7 @@
 //! authority = "authority.pem"
 //! certificate = "node-1.pem"
 //! key = "node-1.key"
-//! revoked = "revoked.pem"              # optional: X.509 lists of revoked certificates, signed by the authority
+//! revoked = "revoked.pem"              # optional: certificate revocation lists, signed by the CA
 //! # or, on loopback only:
 //! # plaintext = true
 //!
@@ -21,35 +21,35 @@
 //! issuer = "https://login.bank.example"
 //! audience = "fen"
 //! keys = "https://login.bank.example/keys"  # or a file
-//! keys_authority = "bank.pem"          # for https
-//! name_claim = "sub"                   # optional: the claim that names the person
-//! services = ["payroll"]               # optional: names that are programs', not people's
+//! keys_authority = "bank.pem"          # the CA of an https URL
+//! name_claim = "sub"                   # optional: the claim that holds the user name
+//! services = ["payroll"]               # optional: the names that are service accounts
 //!
 //! [limits]                             # all optional
-//! cache_mb = 64                        # young log entries kept in memory, for each shard
-//! replay_mb = 256                      # a new checkpoint after so much log, each entry counted 4 KiB longer, a day-end by its work
-//! segment_mb = 64                      # a file of the log; at least 4
-//! kept_entries = 128                   # log entries (of up to 1 MiB) kept behind a checkpoint for late members
+//! cache_mb = 64                        # the cache of recent log entries, per shard
+//! replay_mb = 256                      # log size between checkpoints; each entry counts 4 KiB extra, and a day-end counts by its work
+//! segment_mb = 64                      # the size of a log file; at least 4
+//! kept_entries = 128                   # log entries (of up to 1 MiB) retained before a checkpoint, for lagging replicas
 //!
 //! [archive]                            # optional: the log archive; the same on all nodes
-//! directory = "/mnt/archive/fen"       # a folder that all nodes share, which is there only while it is mounted
-//! every_seconds = 10                   # a file at least so often while something happens: so much a lost site costs
-//! log_mb_max = 2048                    # log of a shard kept while the archive is away, each entry counted 4 KiB longer
+//! directory = "/mnt/archive/fen"       # shared by all nodes; it must exist only while it is mounted
+//! every_seconds = 10                   # the maximum interval between files under load, and so the data loss if the site fails
+//! log_mb_max = 2048                    # log retained per shard while the archive is unavailable; each entry counts 4 KiB extra
 //!
-//! [advertise]                          # optional: where others reach this node, if not where it listens; names may be used
+//! [advertise]                          # optional: the external addresses, if they differ from the listen addresses; host names are allowed
 //! peer = "node-1.bank.example:7101"
 //! client = "node-1.bank.example:7001"
 //!
-//! [clients]                            # all optional: how much may come from one address
+//! [clients]                            # all optional: limits per client address
 //! connections_max = 1024
-//! unfinished_mb = 64                   # of requests that are still on their way
-//! request_seconds = 30                 # within which a request has to be here
-//! hosts = ["fen.bank.example"]         # further names under which browsers may call
-//! console_address = "127.0.0.1:7301"   # the console for browsers without a certificate, on loopback: `fen console` logs in
+//! unfinished_mb = 64                   # the total size of incomplete requests
+//! request_seconds = 30                 # the time allowed for receiving a request
+//! hosts = ["fen.bank.example"]         # additional host names that browsers may use
+//! console_address = "127.0.0.1:7301"   # a loopback console for browsers without a certificate; log in with `fen console`
 //!
 //! [balancer]                           # all optional; the same on all nodes
 //! settle_seconds = 30                  # the delay after a node joins, leaves, fails or returns
-//! hold_seconds = 900                   # how long an operator's placement is left alone
+//! hold_seconds = 900                   # how long the balancer preserves a manual placement
 //! lost_seconds = 900                   # the downtime after which a node's replicas are replaced
 //! split_seconds = 15                   # the downtime after which a split restarts without the node
 //!

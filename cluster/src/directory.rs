@@ -105,7 +105,7 @@ pub struct ShardSplit {
     pub parent: u32,
     /// The slots that move.
     slots: Vec<u16>,
-    /// Whether the parent may have been told to release those customers. Recorded from behaviour version 6.
+    /// Whether the parent may have received the command to release those customers. Recorded from behaviour version 6.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) is_releasing: bool,
     /// The position in the parent's log at which it released those customers. The copy must reach this

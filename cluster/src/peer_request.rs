@@ -30,7 +30,7 @@ pub enum PeerRequest {
     /// rejection.
     Change(Bytes),
     /// Sends a command to the payment file registry; directory group only. The response is a
-    /// [`fen_book::batches::BatchReply`].
+    /// [`fen_book::payment_files::BatchReply`].
     Batch(Bytes),
     /// Lists the files in the registry; directory group only. The response is a [`wire::BatchList`].
     Batches(wire::BatchQuery),

@@ -2,9 +2,9 @@
 
 use crate::error::{LedgerError, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::batches::BatchOrder;
 use fen_book::callers::NAME_MAX;
 use fen_book::loan::command::LoanCommand;
+use fen_book::payment_files::BatchOrder;
 use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, LimitChange, Transfer};
 use fen_store::wal::BODY_BYTES_MAX;
 use std::sync::Arc;

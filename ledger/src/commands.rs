@@ -4,8 +4,8 @@
 use crate::{Actor, AsyncLedger, Body, Ledger, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
-use fen_book::batches::{BatchOrder, BatchReply};
 use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::payment_files::{BatchOrder, BatchReply};
 use fen_book::{
     Account, AccountOpening, ChainEnd, ChainOutcome, CreateAccountStatus, CreateTransferStatus, LimitChange,
     OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Timestamp, Transfer,

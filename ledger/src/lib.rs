@@ -144,10 +144,10 @@ pub use cursor::{Cursor, Direction};
 pub use durable::Options;
 pub use error::{LedgerError, LedgerResult, Remedy};
 pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
-pub use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::order::LoanId;
 pub use fen_book::loan::view::LoanView;
+pub use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
 pub use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, BalanceLine, Balances,
     BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,

@@ -6,9 +6,9 @@ use crate::{
     Period, Statement, StatementQuery, TransferSearch, TurnoverQuery, Turnovers, actor, as_of, export, feed,
     history, loan_postings, lock_and_expire, search, statement, turnover,
 };
-use fen_book::batches::{BatchEntry, Instructions, Which};
 use fen_book::loan::order::LoanId;
 use fen_book::loan::view::LoanView;
+use fen_book::payment_files::{BatchEntry, Instructions, Which};
 use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, BusinessDate, Position, QueryFilter, Timestamp, Transfer,
     TransferId,

@@ -174,10 +174,10 @@ impl Issuer {
         let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
         // A token without a key id is tried against every key.
         let is_candidate = |key: &&VerificationKey| header.kid.is_none() || key.id == header.kid;
-        let mut fault = TokenError::UnknownKey;
+        let mut last_error = TokenError::UnknownKey;
         for key in keys.iter().filter(is_candidate) {
             if key.algorithm != header.alg {
-                fault = TokenError::Algorithm;
+                last_error = TokenError::Algorithm;
                 continue;
             }
             let mut validation = Validation::new(key.algorithm);
@@ -188,13 +188,13 @@ impl Issuer {
             validation.set_required_spec_claims(&["exp", "iss", "aud"]);
             match decode::<serde_json::Value>(token, &key.decoding, &validation) {
                 Ok(token) => return self.principal_from_claims(&token.claims),
-                Err(error) => fault = token_error(error.kind()),
+                Err(error) => last_error = token_error(error.kind()),
             }
-            if fault != TokenError::Signature {
-                return Err(fault);
+            if last_error != TokenError::Signature {
+                return Err(last_error);
             }
         }
-        Err(fault)
+        Err(last_error)
     }
 
     fn principal_from_claims(&self, claims: &serde_json::Value) -> Result<(Principal, u64), TokenError> {

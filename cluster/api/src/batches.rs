@@ -9,11 +9,11 @@ use crate::records::{halves, wide};
 use crate::token::AuthChannel;
 use crate::wire::batches_client::BatchesClient;
 use crate::wire::{self, batch_order::Order, batch_report};
-use fen_book::batches::{
+use fen_book::loan::order::LoanId;
+use fen_book::payment_files::{
     Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, BatchState, BatchStatus,
     Decision, Instruction, Instructions, Next, Which,
 };
-use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Timestamp};
 pub use fen_connection::LoanEventAmounts;
 use fen_terms::{Period, PeriodUnit};

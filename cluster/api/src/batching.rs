@@ -85,7 +85,7 @@ struct QueuedCall {
     dispatch: oneshot::Sender<Dispatch>,
 }
 
-/// What the dispatcher did with a queued call.
+/// The outcome of dispatching a queued call.
 enum Dispatch {
     /// It was part of a merged request.
     Merged(Submitted),

@@ -7,8 +7,8 @@ use crate::error::record_codes_blocking;
 use crate::texts::BlockingTextNodes;
 use crate::{Client, ClientError, CodedError, export, replies, with_code};
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::batches::BatchOrder;
 use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::payment_files::BatchOrder;
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
     Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RejectedRequest, RemoteReply,
@@ -231,7 +231,7 @@ impl Network {
         })
     }
 
-    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::batches::BatchEntry>, ConnectionError> {
+    fn batches(&self, message_id: &str) -> Result<Vec<fen_book::payment_files::BatchEntry>, ConnectionError> {
         let mut all = Vec::new();
         let mut after = 0;
         loop {

@@ -9,7 +9,7 @@ use crate::command_subjects::file_operation;
 use fen_access::check::EventAttributes;
 use fen_access::shard_grants::{Requesters, authorize};
 use fen_access::{Mode, Operation, Rejection};
-use fen_book::batches::{BatchOrder, Batches, Instruction, Which};
+use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
 use fen_book::{Behaviour, LedgerCode};
 
 impl DirectoryChange {

@@ -17,7 +17,7 @@ use crate::shard::books::grants::NANOSECONDS_PER_DAY;
 use fen_access::day_sums::{DaySums, SumKind};
 use fen_access::shard_grants::Requesters;
 use fen_access::{Mode, Operation, Principal, Rejection};
-use fen_book::batches::{BatchOrder, Batches, Instruction, Which};
+use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
 use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
 const DAYS_PER_YEAR_MAX: i32 = 366;

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::day_sums::DaySums;
 use fen_book::Timestamp;
-use fen_book::batches::{BatchOrder, BatchReply, BatchStatus, Batches};
+use fen_book::payment_files::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
     Checkpoint, EntryBatch, LogPosition, MachineResponse, Members, Recipient, SnapshotMark, StateMachine,
     StateSnapshot,
@@ -428,7 +428,7 @@ mod tests {
     use crate::shard::books::parse_rejection;
     use fen_access::Role;
     use fen_access::access::{Access, AccessChange, AccessCommand, Scope};
-    use fen_book::batches::{BatchFile, BatchState, Instruction};
+    use fen_book::payment_files::{BatchFile, BatchState, Instruction};
     use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, Outcome};
     use fen_terms::{Period, PeriodUnit};
 

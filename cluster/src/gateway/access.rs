@@ -20,7 +20,7 @@ use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
 use fen_access::{AccessChange, Mode, Operation, Principal, Rejection};
 use fen_book::Behaviour;
-use fen_book::batches::BatchOrder;
+use fen_book::payment_files::BatchOrder;
 use fen_terms::shown::{currency, unsigned_money};
 use std::sync::Arc;
 

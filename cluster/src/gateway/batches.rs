@@ -14,7 +14,7 @@ use fen_access::{Mode, Operation};
 use fen_api::batches::ENTRIES_MAX;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{batches, records, wire};
-use fen_book::batches::{BatchOrder, BatchReply};
+use fen_book::payment_files::{BatchOrder, BatchReply};
 use fen_book::{Amount, LedgerCode};
 use tonic::{Request, Response, Status};
 

@@ -24,7 +24,7 @@ use crate::ids::person;
 use crate::progress;
 use clap::{Args, Subcommand, ValueEnum};
 use fen_book::BusinessDate;
-use fen_book::batches::{BatchEntry, BatchOrder, BatchStatus};
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchStatus};
 use fen_export::temp_path;
 use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;

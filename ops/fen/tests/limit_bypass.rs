@@ -9,7 +9,7 @@ use fen_access::Role;
 use fen_access::access::Scope;
 use fen_api::{ClientError, records, wire};
 use fen_book::BusinessDate;
-use fen_book::batches::{BatchOrder, BatchProgress, Next};
+use fen_book::payment_files::{BatchOrder, BatchProgress, Next};
 
 const PRODUCTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/deposits");
 

@@ -20,7 +20,7 @@ use calls::{dedicated_call, pending_file};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
 use fen_api::ClientError;
-use fen_book::batches::{BatchOrder, BatchStatus};
+use fen_book::payment_files::{BatchOrder, BatchStatus};
 use requests::{OperationRequest, Subject, request_for};
 
 const TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");

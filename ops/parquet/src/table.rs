@@ -47,17 +47,17 @@ impl<R: ParquetRow> ParquetTable<R> {
     /// Creates the file under a temporary name, which it keeps until it is complete.
     pub(crate) fn create(path: &Path) -> Result<Self, ExportError> {
         let temp_path = temp_path(path);
-        let fault = |error: &dyn std::fmt::Display| file_error(&temp_path, error);
-        let file = File::create(&temp_path).map_err(|error| fault(&error))?;
-        let sync_handle = file.try_clone().map_err(|error| fault(&error))?;
-        let schema = parse_message_type(R::SCHEMA).map_err(|error| fault(&error))?;
+        let to_error = |error: &dyn std::fmt::Display| file_error(&temp_path, error);
+        let file = File::create(&temp_path).map_err(|error| to_error(&error))?;
+        let sync_handle = file.try_clone().map_err(|error| to_error(&error))?;
+        let schema = parse_message_type(R::SCHEMA).map_err(|error| to_error(&error))?;
         assert!(
             schema.get_fields().iter().map(|field| field.name()).eq(R::COLUMNS.iter().copied()),
             "the schema's columns match those of the other export formats"
         );
         let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
         let writer = SerializedFileWriter::new(file, Arc::new(schema), Arc::new(properties))
-            .map_err(|error| fault(&error))?;
+            .map_err(|error| to_error(&error))?;
         let rows = Vec::with_capacity(GROUP_ROWS);
         Ok(Self { path: path.to_owned(), temp_path, file: sync_handle, writer, rows })
     }

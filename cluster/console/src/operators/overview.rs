@@ -11,7 +11,7 @@ use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::report::{ClusterReport, NodeReport};
 use fen_book::BusinessDate;
-use fen_book::batches::{BatchEntry, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::Day;
 use fen_terms::shown::count;
 use maud::{Markup, html};

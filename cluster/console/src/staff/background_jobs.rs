@@ -6,7 +6,7 @@
 use crate::session::Session;
 use fen_api::Network;
 use fen_book::BusinessDate;
-use fen_book::batches::BatchEntry;
+use fen_book::payment_files::BatchEntry;
 use fen_connection::Connection;
 use fen_payments::run_at_low_priority;
 use fen_workflows::day_end::{self, DayEndProgress};

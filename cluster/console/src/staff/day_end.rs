@@ -13,7 +13,7 @@ use axum::Extension;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
-use fen_book::batches::{BatchEntry, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::shown::count;
 use maud::{Markup, html};
 

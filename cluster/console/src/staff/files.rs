@@ -27,7 +27,7 @@ use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_access::{Operation, Rejection};
 use fen_book::AccountId;
-use fen_book::batches::{BatchEntry, BatchOrder, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_connection::ConnectionError;
 use fen_customers::text_key;
 use fen_ledger::StatementLine;

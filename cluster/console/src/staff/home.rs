@@ -14,7 +14,7 @@ use axum::response::{IntoResponse, Redirect};
 use fen_access::request::{AccessReply, ProposalView, Request};
 use fen_access::role::Permission;
 use fen_book::AccountId;
-use fen_book::batches::{BatchEntry, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::decisions::DecisionResponse;
 use fen_json::loan_reply::LoanSummary;

@@ -10,7 +10,7 @@ use crate::layout::{self, TableColumn, list};
 use crate::session::Session;
 use axum::response::{IntoResponse, Redirect};
 use fen_access::role::Permission;
-use fen_book::batches::BatchEntry;
+use fen_book::payment_files::BatchEntry;
 use fen_book::{Account, AccountId, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerMatches, DetailField, FoundCustomer};

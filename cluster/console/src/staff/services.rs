@@ -12,7 +12,7 @@ use super::files::load_rules;
 use crate::host::User;
 use fen_access::role::Permission;
 use fen_api::Network;
-use fen_book::batches::{BatchEntry, BatchOrder, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, ConnectionError, ErrorCode};
 use fen_paper::{DocumentError, DocumentSettings, DocumentSource, Fonts, StatementDays};

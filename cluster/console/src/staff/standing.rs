@@ -12,7 +12,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::AccountId;
-use fen_book::batches::{Instruction, Which};
+use fen_book::payment_files::{Instruction, Which};
 use fen_payments::uploads::Uploads;
 use fen_terms::shown::currency;
 use fen_terms::{Day, Period, PeriodUnit};

@@ -16,7 +16,7 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use fen_access::audit::format_timestamp;
-use fen_book::batches::{BatchEntry, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_console::services::{
     DocumentFormat, DocumentSubject, Download, DuplicatePolicy, FileAction, Language, ReportFormat,
     ServiceError, Services,

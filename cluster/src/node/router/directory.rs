@@ -13,7 +13,7 @@ use bytes::Bytes;
 use fen_api::batches::{ENTRIES_MAX, entry_message, instruction_message};
 use fen_api::{records, wire};
 use fen_book::BusinessDate;
-use fen_book::batches::{BatchEntry, BatchOrder, Batches, Which};
+use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, Which};
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, GroupError};
 use futures_util::FutureExt;

@@ -19,7 +19,7 @@ const STANDBYS: &str = "standbys";
 const PROGRESS: &str = "progress";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Writes a report, unless the archive has no folder for the cluster: then it is not mounted.
+/// Writes a report, unless the archive has no directory for the cluster, which means that it is not mounted.
 pub(super) fn write(
     disk: &dyn Disk,
     cluster: u128,
@@ -29,17 +29,17 @@ pub(super) fn write(
     if log_archive::list(disk, &cluster_dir(cluster))?.is_empty() {
         return Ok(());
     }
-    let folder = cluster_dir(cluster).join(STANDBYS).join(HEXLOWER.encode(progress.site.as_bytes()));
-    disk.create_dir(&folder)
-        .map_err(|source| ArchiveError::Io { file: folder.display().to_string(), source })?;
-    fence::write(disk, &folder.join(PROGRESS), progress, writer)
+    let directory = cluster_dir(cluster).join(STANDBYS).join(HEXLOWER.encode(progress.site.as_bytes()));
+    disk.create_dir(&directory)
+        .map_err(|source| ArchiveError::Io { file: directory.display().to_string(), source })?;
+    fence::write(disk, &directory.join(PROGRESS), progress, writer)
 }
 
 /// All readable reports. An unreadable one confirms nothing, like a missing one.
 fn read_all(disk: &dyn Disk, cluster: u128) -> Vec<Progress> {
-    let folder = cluster_dir(cluster).join(STANDBYS);
-    let sites = log_archive::list(disk, &folder).unwrap_or_default();
-    sites.iter().filter_map(|site| fence::read(disk, &folder.join(site).join(PROGRESS)).ok()?).collect()
+    let directory = cluster_dir(cluster).join(STANDBYS);
+    let sites = log_archive::list(disk, &directory).unwrap_or_default();
+    sites.iter().filter_map(|site| fence::read(disk, &directory.join(site).join(PROGRESS)).ok()?).collect()
 }
 
 /// Polls this site's own archive for reports until the node stops.

@@ -18,7 +18,7 @@ const SILENCE_MARGIN: Duration = Duration::from_secs(5);
 /// How much longer the standby waits for a confirmation, or for the entries before it.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What the standby knows about the primary. Log times are in nanoseconds since 1970.
+/// The standby's evidence of the primary's state. Log times are in nanoseconds since 1970.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Evidence<'a> {
     /// The log time up to which the standby has applied everything.
@@ -90,7 +90,7 @@ impl Evidence<'_> {
                 "the last {seconds} s of the primary's log have not arrived in the archive"
             ));
         }
-        // Later silence does not lift this: a failed link would otherwise complete the promotion while nobody is watching.
+        // This applies even if the activity stops later. Otherwise a link failure would complete the promotion unattended.
         if self.since_fence.saturating_sub(self.since_activity) > timeout {
             let reason = "the primary is still running and has not confirmed the fence, so both sites would accept payments";
             return PromotionDecision::Blocked(reason.to_owned());

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 const REINITIALISE: &str = "reinitialise the standby from a backup taken after that (fen cluster follow)";
 
-/// What the unapplied part of the directory's log means for the next round.
+/// The constraints that the unapplied part of the directory's log puts on the next round.
 #[derive(Default)]
 pub(super) struct SplitOutlook {
     /// The latest log time that the round may include.

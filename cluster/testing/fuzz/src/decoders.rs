@@ -3,8 +3,8 @@
 use crate::{Decoder, seeds};
 use bytes::Bytes;
 use fen_api::{feed, records, search, wire};
-use fen_book::batches::BatchOrder;
 use fen_book::loan::command::LoanCommand;
+use fen_book::payment_files::BatchOrder;
 use fen_book::{Command, Transfer};
 use fen_cluster::peer_request::{PeerRequest, decode_response};
 use fen_cluster::shard::cross_shard_transfer::steps;

@@ -2,8 +2,8 @@
 
 use crate::products::StoredProduct;
 use crate::{Connection, ConnectionError, response_mismatch};
-use fen_book::batches::{BatchEntry, Instructions, Which};
 use fen_book::loan::product::ProductId;
+use fen_book::payment_files::{BatchEntry, Instructions, Which};
 use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::{Report, ReportResults, TypedReport, report_query};

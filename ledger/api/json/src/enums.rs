@@ -2,7 +2,6 @@
 //! produce. The REST API description lists them under these names.
 
 use fen_book::agreement::status::AgreementStatus;
-use fen_book::batches::BatchState;
 use fen_book::customer::CustomerState;
 use fen_book::decision::{DecisionCause, DecisionOutcome, ScoreScale};
 use fen_book::loan::allocation::{Direction, InAdvance, Target};
@@ -16,6 +15,7 @@ use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanState;
 use fen_book::microfinance::CollateralKind;
+use fen_book::payment_files::BatchState;
 use fen_book::{AccountFlags, CreateAccountStatus, CreateTransferStatus, SetLimitStatus, TransferFlags};
 use fen_deposits::{
     Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, EarlyWay, MaturedOn,

@@ -23,7 +23,7 @@ pub enum ImportErrorCause {
 #[derive(Debug, thiserror::Error)]
 #[error("{cause}{}", .help.as_ref().map(|help| format!("\n  help: {help}")).unwrap_or_default())]
 pub struct ImportError {
-    /// What went wrong.
+    /// The cause of the error.
     pub cause: ImportErrorCause,
     /// The remedy, if one is known.
     pub help: Option<String>,

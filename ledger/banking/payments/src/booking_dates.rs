@@ -8,7 +8,7 @@
 use crate::rules::{PastDates, Rules};
 use crate::submission::{FileInspection, Submission};
 use fen_book::BusinessDate;
-use fen_book::batches::BatchFile;
+use fen_book::payment_files::BatchFile;
 use fen_terms::Day;
 
 /// Items that are not booked on their requested date.

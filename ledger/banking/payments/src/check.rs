@@ -9,7 +9,7 @@ use crate::item::{Block, DUE, FileElement, FileHeader, Format, Item, ItemSource,
 use crate::item_hash::{full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::values::{currency_code, money};
-use fen_book::batches::Acceptance;
+use fen_book::payment_files::Acceptance;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};

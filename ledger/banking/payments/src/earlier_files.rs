@@ -6,7 +6,7 @@ use crate::item_outcomes::Spool;
 use crate::outcome::{ItemStatus, Outcome};
 use crate::payment_index::{IndexRuns, build, runs};
 use crate::reason::{FileError, Reason};
-use fen_book::batches::{BatchEntry, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchState};
 use std::io::Read;
 
 impl FileStore {

@@ -23,7 +23,7 @@ use crate::texts::{self, RegistrationSummary, RemittanceStore, TextNodes, erase_
 use data_encoding::HEXLOWER;
 use draft::{write_draft, write_part};
 use fen_book::Amount;
-use fen_book::batches::{BatchEntry, BatchFile};
+use fen_book::payment_files::{BatchEntry, BatchFile};
 use inspection::LedgerQueries;
 use std::fs::{self, File};
 use std::io;

@@ -2,8 +2,8 @@
 
 use crate::item::{Block, FileElement, FileHeader, Format, Item, Operation, Party, Sum};
 use crate::reason::{ItemError, Reason};
-use fen_book::batches::Acceptance;
 use fen_book::loan::product::SpecifiedTerms;
+use fen_book::payment_files::Acceptance;
 use fen_terms::{Day, Percent, Rate, RateBasis};
 
 const HEAD: u8 = 1;

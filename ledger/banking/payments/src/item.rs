@@ -3,8 +3,8 @@
 pub use crate::values::Sum;
 
 use crate::reason::{FileError, ItemError};
-use fen_book::batches::Acceptance;
 use fen_book::loan::product::SpecifiedTerms;
+use fen_book::payment_files::Acceptance;
 use fen_terms::{Currency, Day};
 use std::fmt;
 

@@ -4,10 +4,10 @@
 //! have their own implementations.
 
 use crate::outcome::ItemStatus;
-use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
 use fen_book::loan::command::ORDERS_MAX;
 use fen_book::loan::order::LoanOrder;
 use fen_book::loan::product::Product;
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
 use fen_book::{
     Account, AccountFlags, AccountId, BusinessDate, EVENTS_MAX, Outcome, Position, Reply, Timestamp,
     Transfer, TransferId,

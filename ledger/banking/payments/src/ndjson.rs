@@ -10,7 +10,7 @@ use crate::reason::FileError;
 use crate::rows::{self, FIELDS, FieldRow};
 use crate::rules::Rules;
 use crate::values::AmountSeparators;
-use fen_book::batches::Acceptance;
+use fen_book::payment_files::Acceptance;
 use fen_messages::{LocalizableMessage, message};
 use fen_tabular::EncodingError;
 use serde::de::{MapAccess, Visitor};

@@ -29,7 +29,7 @@ use crate::item::{FileElement, Item, ItemSource};
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
 use crate::shared_ids::qualifier;
-use fen_book::batches::{BatchEntry, BatchFile};
+use fen_book::payment_files::{BatchEntry, BatchFile};
 use parties::is_same_party;
 use remote::find_in_remote_files;
 use std::collections::BTreeSet;

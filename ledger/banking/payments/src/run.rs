@@ -28,9 +28,11 @@ use crate::rules::{PastDates, Rules};
 use crate::throttle::Throttle;
 pub(crate) use collect::is_attempt;
 use collect::is_insufficient_funds;
-use fen_book::batches::{Acceptance, BatchEntry, BatchOrder, BatchProgress, BatchState, Decision, Next};
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::status::LoanStatus;
+use fen_book::payment_files::{
+    Acceptance, BatchEntry, BatchOrder, BatchProgress, BatchState, Decision, Next,
+};
 use fen_book::{
     Account, Amount, BusinessDate, CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags,
 };

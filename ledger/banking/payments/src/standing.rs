@@ -23,7 +23,7 @@ use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
 use crate::texts::{INITIATOR, InstructionTextWriter, RemittanceStore};
 use crate::values::{currency_code, format_id, money};
-use fen_book::batches::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
+use fen_book::payment_files::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period};
 use serde_json::json;

@@ -1,7 +1,7 @@
 //! The submission of a payment file, and the result of validating it.
 
 use crate::check::CheckedFile;
-use fen_book::batches::BatchFile;
+use fen_book::payment_files::BatchFile;
 use fen_terms::Day;
 
 /// The submitter of a file and the time of submission.

@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_book::batches::{BatchEntry, BatchFile, BatchOrder, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchFile, BatchOrder, BatchState};
 use fen_book::{AccountId, Amount, EVENTS_MAX, LedgerCode, Timestamp};
 use fen_connection::Connection;
 use fen_ledger::Ledger;

@@ -6,7 +6,7 @@
 mod dates;
 mod golden;
 
-use fen_book::batches::Acceptance;
+use fen_book::payment_files::Acceptance;
 use fen_payments::check::{CheckedFile, check};
 use fen_payments::item::{FileElement, Item, Operation};
 use fen_payments::open::open;

@@ -17,7 +17,7 @@ pub use payee_names::{NAMED_PAYEES_MAX, NamedPayees, named_payees};
 pub use remaining_work::is_runnable;
 
 use crate::first_day;
-use fen_book::batches::{
+use fen_book::payment_files::{
     Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchState, BatchStatus,
 };
 use fen_book::{AccountId, BusinessDate, EVENTS_MAX};

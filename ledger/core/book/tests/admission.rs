@@ -3,7 +3,6 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_book::batches::BatchOrder;
 use fen_book::command::kind;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::fees::{FeeRule, Fees};
@@ -12,6 +11,7 @@ use fen_book::loan::money::Money;
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Band, Funder, Limits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
+use fen_book::payment_files::BatchOrder;
 use fen_book::{
     Account, AccountId, Amount, Behaviour, Book, BusinessDate, Command, LedgerCode, Prefetch, Reply,
     Timestamp, Transfer,

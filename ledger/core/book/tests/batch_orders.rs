@@ -2,7 +2,9 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_book::batches::{Acceptance, BatchFile, BatchOrder, BatchProgress, Decision, Instruction, Next};
+use fen_book::payment_files::{
+    Acceptance, BatchFile, BatchOrder, BatchProgress, Decision, Instruction, Next,
+};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Period, PeriodUnit};
 

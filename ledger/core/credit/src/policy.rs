@@ -4,10 +4,10 @@
 //! ```toml
 //! name = "Consumer loans"
 //! ledger = 156                      # the currency; amounts are in its minor units, as in products
-//! model = "risk.txt"                # a file beside this one, or the SHA-256 of one
-//! automatic_up_to = "20000000"      # what is more goes to a person
+//! model = "risk.txt"                # a file in the same directory, or the SHA-256 of a model
+//! automatic_up_to = "20000000"      # larger amounts are referred for manual review
 //!
-//! [[bands]]                         # by rising score; the last has no `below`
+//! [[bands]]                         # in ascending order of score; the last has no `below`
 //! below = "0.02"
 //! decision = "approve"
 //! limit = "30000000"
@@ -21,12 +21,12 @@
 //! [[bands]]
 //! decision = "refuse"
 //!
-//! [sandbox]                         # while a model is tried out: how much it may approve in all
+//! [sandbox]                         # limits on the total approvals during a model's trial
 //! approvals = 500
 //! amount = "500000000"
 //! last_day = "2026-12-31"
 //!
-//! [[sources]]                       # who shares facts, in records that it signs; see `shared`
+//! [[sources]]                       # a third party that supplies features in signed records; see `shared`
 //! name = "social-insurance"
 //! key = "..."                       # its Ed25519 public key in base64url, the `x` of a JSON Web Key
 //! purpose = "credit"

@@ -7,7 +7,7 @@
 //!
 //! [[characteristic]]
 //! feature = "months_employed"
-//! missing = 10                       # where it is not known; without this line it must be known
+//! missing = 10                       # the points for a missing value; without this key, the value is required
 //! bands = [ { below = 6, points = 5 }, { below = 24, points = 20 }, { points = 35 } ]
 //!
 //! [[characteristic]]

@@ -294,11 +294,11 @@ fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
 /// # Errors
 /// Returns an error if an I/O operation fails.
 pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<(), ArchiveError> {
-    let fault = io_error_at(path);
+    let to_error = io_error_at(path);
     let directory = path.parent().unwrap_or(Path::new(""));
     let temp_path = directory.join(format!("draft-{writer}"));
     match disk.remove(&temp_path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(fault(error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(to_error(error)),
         Ok(()) | Err(_) => {}
     }
     let write = || {
@@ -316,7 +316,7 @@ pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<()
             }
         }
     };
-    write().map_err(fault)
+    write().map_err(to_error)
 }
 
 /// Writes a file under its final name, replacing a truncated one.

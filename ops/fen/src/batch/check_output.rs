@@ -4,7 +4,7 @@ use super::output::day;
 use crate::i18n;
 use crate::print::{count, decimal, plural};
 use data_encoding::HEXLOWER;
-use fen_book::batches::BatchState;
+use fen_book::payment_files::BatchState;
 use fen_payments::booking_dates::MoveReason;
 use fen_payments::booking_dates::MovedItems;
 use fen_payments::file_store::{FileInspection, format_sum};

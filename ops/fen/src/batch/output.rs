@@ -3,7 +3,7 @@
 use crate::print::{Column, count, shell_quote, table as print_table};
 use data_encoding::HEXLOWER;
 use fen_book::Timestamp;
-use fen_book::batches::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
+use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress, BatchState, PAUSE_NANOSECONDS};
 use fen_payments::file_store::format_sum;
 use fen_payments::run::RunResult;
 use fen_payments::values::currency_code;
@@ -205,7 +205,7 @@ pub(super) fn run_text(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::batches::{BatchOrder, Batches, Next};
+    use fen_book::payment_files::{BatchOrder, Batches, Next};
 
     #[test]
     fn file_without_recent_progress_is_shown_as_stopped() {

@@ -9,7 +9,7 @@ use crate::ids::{day, person};
 use crate::print::{Column, count, table};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
-use fen_book::batches::Instruction;
+use fen_book::payment_files::Instruction;
 use fen_payments::texts::RemittanceStore;
 use fen_payments::values::{currency_code, format_id, money};
 use fen_terms::{Day, Period, PeriodUnit};

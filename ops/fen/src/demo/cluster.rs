@@ -62,34 +62,36 @@ struct Portfolio {
 
 /// Starts three nodes in a directory. They run until the cluster is dropped.
 pub(super) fn start_nodes(directory: &Path, serves_console: bool) -> Result<LocalCluster, Failure> {
-    let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
-    let port = Layout::free_port(3).map_err(|error| fault(&error))?;
+    let to_failure =
+        |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
+    let port = Layout::free_port(3).map_err(|error| to_failure(&error))?;
     let files = Layout { nodes: 3, port, is_plaintext: false, hosts: Hosts::Loopback }
         .files(directory)
-        .map_err(|error| fault(&error))?;
+        .map_err(|error| to_failure(&error))?;
     if serves_console {
-        let port = Layout::free_port(3).map_err(|error| fault(&error))?;
-        open_consoles(&files, port).map_err(|error| fault(&error))?;
+        let port = Layout::free_port(3).map_err(|error| to_failure(&error))?;
+        open_consoles(&files, port).map_err(|error| to_failure(&error))?;
     }
-    let program = std::env::current_exe().map_err(|error| fault(&error))?;
+    let program = std::env::current_exe().map_err(|error| to_failure(&error))?;
     // Node logs are for operators and would interleave with the tour's output.
-    LocalCluster::start_quietly(&program, &files).map_err(|error| fault(&error))
+    LocalCluster::start_quietly(&program, &files).map_err(|error| to_failure(&error))
 }
 
 /// Bootstraps the demo cluster in a directory, runs the scenario and stops the nodes.
 pub(super) fn run(directory: &Path) -> Result<ClusterDemo, Failure> {
-    let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
+    let to_failure =
+        |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
     let mut cluster = start_nodes(directory, false)?;
     runtime()?.block_on(async {
-        cluster.bootstrap(1).await.map_err(|error| fault(&error))?;
-        let client = cluster.client().map_err(|error| fault(&error))?;
+        cluster.bootstrap(1).await.map_err(|error| to_failure(&error))?;
+        let client = cluster.client().map_err(|error| to_failure(&error))?;
         let opened = [account(BANK, AccountFlags::NONE), account(PAYEE, AccountFlags::NONE)];
         client.create_accounts(&opened).await.map_err(failure)?;
         let (acknowledged, gap_ms) = kill_the_leader(&mut cluster, &client).await?;
         let (lost, duplicated) = count_lost_and_duplicated(&client, &acknowledged).await?;
         let network = Network::on(tokio::runtime::Handle::current(), client.clone());
         let lending = tokio::task::spawn_blocking(move || lend(&network));
-        let portfolio = lending.await.map_err(|error| fault(&error))??;
+        let portfolio = lending.await.map_err(|error| to_failure(&error))??;
         let started = Instant::now();
         let (audit, digest) = found_in_cluster(&client).await?;
         let finding = crate::verify::VerifyReport {

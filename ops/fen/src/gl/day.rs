@@ -52,12 +52,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
-    let fault = |error: &dyn std::fmt::Display| {
+    let to_failure = |error: &dyn std::fmt::Display| {
         Failure::unreachable(translate!("cli-gl-journal-cannot-be-written", error))
     };
     let mut writer = csv::Writer::from_writer(Vec::new());
     let header = ["date", "entry", "branch", "currency", "account", "name", "debit", "credit", "transfers"];
-    writer.write_record(header).map_err(|error| fault(&error))?;
+    writer.write_record(header).map_err(|error| to_failure(&error))?;
     for line in journal.lines(chart) {
         let JournalLine {
             entry,
@@ -84,10 +84,10 @@ fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
             amount(credit),
             transfers.to_string(),
         ];
-        writer.write_record(&row).map_err(|error| fault(&error))?;
+        writer.write_record(&row).map_err(|error| to_failure(&error))?;
     }
-    let bytes = writer.into_inner().map_err(|error| fault(&error))?;
-    String::from_utf8(bytes).map_err(|error| fault(&error))
+    let bytes = writer.into_inner().map_err(|error| to_failure(&error))?;
+    String::from_utf8(bytes).map_err(|error| to_failure(&error))
 }
 
 /// Returns a ledger's currency code, or its number if it is not a currency.

@@ -7,7 +7,9 @@ use fen_access::Operation;
 use fen_access::access::AccessCommand;
 use fen_access::request::Request;
 use fen_api::{Client, ClientError, records, wire};
-use fen_book::batches::{BatchFile, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction, Next};
+use fen_book::payment_files::{
+    BatchFile, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction, Next,
+};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, TransferId};
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_ledger::export::ExportRequest;

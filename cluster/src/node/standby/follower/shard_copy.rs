@@ -31,8 +31,8 @@ impl Follower {
     pub(super) async fn finish_copy(&self, group: u32) -> Result<(), String> {
         let position = self.append(group, FollowedEntries::default()).await;
         position.map_err(|error| format!("the copy for a split is not complete yet: {error}"))?;
-        let whole = DirectoryChange::ReplicasReady { group };
-        let changed = self.router.change(&whole, Instant::now() + ROUND_TIMEOUT).await;
+        let change = DirectoryChange::ReplicasReady { group };
+        let changed = self.router.change(&change, Instant::now() + ROUND_TIMEOUT).await;
         changed.map_err(|error| format!("directory: {error}"))
     }
 }

@@ -7,7 +7,9 @@
 use super::{CNY, GatewayCalls, SimClient, SubmittedTransfer, lock};
 use crate::sim_cluster::first_day;
 use fen_api::{batches, records, wire};
-use fen_book::batches::{BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, Instructions, Which};
+use fen_book::payment_files::{
+    BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, Instructions, Which,
+};
 use fen_book::{
     Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer,
 };

@@ -11,9 +11,9 @@ use crate::write::{append, write_date};
 use crate::write_text;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::batches::{BatchOrder, Decision};
 use fen_book::loan::command::LoanCommand;
 use fen_book::non_money::{Applied, NonMoneyRecord};
+use fen_book::payment_files::{BatchOrder, Decision};
 use fen_ledger::Change;
 use std::fmt::Write as _;
 

@@ -93,7 +93,7 @@ struct ReportReply<T> {
 /// for merging shard results, and the function that computes the results from a book.
 macro_rules! reports {
     ($($(#[doc = $words:literal])+ $op:literal $path:literal $subject:ident
-        $name:ident($asked:ident: $type:ty) -> $found:ty, $join:ident, |$book:ident| $answer:expr;)*) => {
+        $name:ident($request:ident: $type:ty) -> $found:ty, $join:ident, |$book:ident| $answer:expr;)*) => {
         /// A report request with its parameters.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub enum Report {
@@ -157,7 +157,7 @@ macro_rules! reports {
             /// Returns the requested ids.
             pub fn ids(&self) -> Vec<String> {
                 match self {
-                    $(Self::$name($asked) => $asked.ids(),)*
+                    $(Self::$name($request) => $request.ids(),)*
                 }
             }
 
@@ -165,7 +165,7 @@ macro_rules! reports {
             /// queried.
             pub fn home(&self) -> Option<AccountId> {
                 match self {
-                    $(Self::$name($asked) => $asked.account().filter(|_| $join.is_home_shard_only),)*
+                    $(Self::$name($request) => $request.account().filter(|_| $join.is_home_shard_only),)*
                 }
             }
 
@@ -179,16 +179,16 @@ macro_rules! reports {
 
             /// Formats the report as a request line.
             pub fn line(&self) -> String {
-                let asked = match self {
-                    $(Self::$name($asked) => $asked.to_json_fields(),)*
+                let fields = match self {
+                    $(Self::$name($request) => $request.to_json_fields(),)*
                 };
-                format!("{{\"op\":\"{}\"{asked}}}", self.op())
+                format!("{{\"op\":\"{}\"{fields}}}", self.op())
             }
 
             /// Splits the request into several, each with a bounded number of ids.
             pub fn in_parts(self, most: usize) -> Vec<Self> {
                 match self {
-                    $(Self::$name($asked) => $asked.split(most).into_iter().map(Self::$name).collect(),)*
+                    $(Self::$name($request) => $request.split(most).into_iter().map(Self::$name).collect(),)*
                 }
             }
 
@@ -196,7 +196,7 @@ macro_rules! reports {
             #[allow(unused_variables, reason = "some reports have no parameters")]
             pub fn answer(&self, book: &Book) -> ReportResults {
                 match self {
-                    $(Self::$name($asked) => {
+                    $(Self::$name($request) => {
                         let $book = book;
                         ReportResults::$name($answer)
                     })*

@@ -9,7 +9,7 @@ use crate::rules::Rules;
 use crate::shared_ids::{Disambiguator, SharedIds};
 use crate::submission::{FileInspection, Submission};
 use crate::{payment_index, texts};
-use fen_book::batches::BatchFile;
+use fen_book::payment_files::BatchFile;
 use std::collections::HashSet;
 use std::fs::File;
 use std::io::Write as _;

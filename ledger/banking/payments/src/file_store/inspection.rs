@@ -14,7 +14,7 @@ use crate::submission::{FileInspection, Submission};
 use crate::throttle::ThrottledSource;
 use crate::uploads;
 use data_encoding::HEXLOWER;
-use fen_book::batches::{Acceptance, BatchFile, TEXT_BYTES_MAX};
+use fen_book::payment_files::{Acceptance, BatchFile, TEXT_BYTES_MAX};
 use fen_book::{Amount, BusinessDate, LedgerCode};
 use sha2::{Digest as _, Sha256};
 use std::cell::RefCell;

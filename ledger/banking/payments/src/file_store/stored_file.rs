@@ -18,7 +18,7 @@ use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, run};
 use crate::shared_ids::{Disambiguator, SharedIds};
 use crate::texts::{self, RecordWriter, TextNodes};
-use fen_book::batches::{BatchEntry, BatchFile, BatchProgress};
+use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress};
 use fen_book::{AccountId, LedgerCode};
 use fen_terms::Day;
 use std::collections::HashSet;

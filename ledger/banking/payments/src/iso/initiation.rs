@@ -19,7 +19,7 @@ use crate::item::{
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::Rules;
 use crate::values::{self, excerpt};
-use fen_book::batches::Acceptance;
+use fen_book::payment_files::Acceptance;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::{Currency, Day};
 use std::io::Read;

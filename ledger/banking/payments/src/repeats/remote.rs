@@ -7,7 +7,7 @@ use crate::item::{Item, Operation};
 use crate::item_hash::hash;
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
-use fen_book::batches::{BatchEntry, BatchFile};
+use fen_book::payment_files::{BatchEntry, BatchFile};
 
 /// Number of ids per ledger query.
 const LOOKUP_BATCH_SIZE: usize = 4_096;

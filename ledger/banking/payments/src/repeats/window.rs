@@ -6,7 +6,7 @@ use crate::item_outcomes::Spool;
 use crate::outcome::{IsoStatus, Outcome};
 use crate::payment_index::{HashFilter, IndexedPayment, RUN_ITEMS as WINDOW};
 use crate::run::RunError;
-use fen_book::batches::{BatchEntry, BatchFile};
+use fen_book::payment_files::{BatchEntry, BatchFile};
 
 /// An id shared by more than this many payments to one payee identifies none of them. A different amount then
 /// means a different payment.

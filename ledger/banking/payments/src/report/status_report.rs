@@ -13,7 +13,7 @@ use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use crate::reason::{FileError, Reason};
 use crate::rules::Rules;
 use crate::values::{currency_code, format_id, money};
-use fen_book::batches::{BatchEntry, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchState};
 use std::io::Write;
 
 /// Returns the report version that was published together with a file's format, unless the rules set one.

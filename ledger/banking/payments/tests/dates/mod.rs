@@ -1,6 +1,6 @@
 //! Tests the days on which instant and ordinary transfers are executed, and the version of the status report.
 
-use fen_book::batches::BatchOrder;
+use fen_book::payment_files::BatchOrder;
 use fen_book::{AccountId, Timestamp};
 use fen_connection::Connection;
 use fen_ledger::Ledger;

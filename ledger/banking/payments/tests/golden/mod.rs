@@ -4,9 +4,9 @@
 //! command. The expected responses are in this directory. `FEN_BLESS=1 cargo test -p fen-payments golden`
 //! regenerates them; review the changes like code.
 
-use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instruction, Instructions, Which};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, Instruction, Instructions, Which};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Balances, Book, BusinessDate, Code, Command, LedgerCode,
     Outcome, Prefetch, Reply, Timestamp, Transfer, TransferId,

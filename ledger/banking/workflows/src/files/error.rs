@@ -1,6 +1,6 @@
 //! Errors from payment file operations.
 
-use fen_book::batches::BatchStatus;
+use fen_book::payment_files::BatchStatus;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::LedgerError;
 use fen_payments::repeats::Duplicates;

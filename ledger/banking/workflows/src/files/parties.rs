@@ -1,7 +1,7 @@
 //! Who pays and who is paid by a file, for its approver.
 
 use super::{FilesError, PaymentFiles};
-use fen_book::batches::BatchEntry;
+use fen_book::payment_files::BatchEntry;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::item::FileElement;
 use std::cmp::Reverse;

@@ -2,7 +2,7 @@
 
 use super::{FilesError, LoadedRules, PaymentFiles};
 use fen_book::AccountId;
-use fen_book::batches::BatchEntry;
+use fen_book::payment_files::BatchEntry;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::item::{FileElement, ItemSource};
 use fen_payments::uploads;

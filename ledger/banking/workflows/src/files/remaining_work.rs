@@ -1,6 +1,6 @@
 //! Determines a payment file's remaining work from its state.
 
-use fen_book::batches::{Acceptance, BatchEntry, BatchState};
+use fen_book::payment_files::{Acceptance, BatchEntry, BatchState};
 use fen_payments::file_store::{FileStore, FileStoreError};
 
 /// Returns whether the file has work to execute once its date arrives.

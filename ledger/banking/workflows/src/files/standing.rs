@@ -1,7 +1,7 @@
 //! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
 use super::{EraseResult, FilesError, LoadedRules, PaymentFiles};
-use fen_book::batches::{BatchOrder, BatchStatus, Instructions, Which};
+use fen_book::payment_files::{BatchOrder, BatchStatus, Instructions, Which};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::PaymentLedger as _;
 use fen_payments::run::RunError;
