@@ -20,7 +20,7 @@
 //! ledger.create_transfers(&[pay(8)])?;
 //! let callers = ledger.requested_by(&[TransferId::new(7), TransferId::new(8)])?;
 //! assert_eq!(callers, [Some("person/clerk-1".to_owned()), Some("local".to_owned())]);
-//! // Nothing was paid between these two: each has its own opener.
+//! // Each account records the caller that opened it, even with no transfer in between.
 //! clerk.create_accounts(&[account(3)])?;
 //! ledger.create_accounts(&[account(4)])?;
 //! let opened = ledger.opened_by(&[1, 3, 4].map(AccountId::new))?;

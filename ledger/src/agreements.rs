@@ -13,12 +13,12 @@
 //! ledger.create_accounts(&[Account { id: anna, ledger: LedgerCode::new(156), code: Code::new(1), ..Account::default() }])?
 //!     .all_created()?;
 //!
-//! // A court has 500.00 of Anna's money stay where it is.
+//! // A court order places a hold on 500.00 of Anna's balance.
 //! let act = AgreementAction::Hold { reference: 7, amount: Amount::new(500_00), released_by: Vec::new() };
 //! let order = AgreementOrder { account_id: anna, effective_on: BusinessDate::new(0), act };
 //! ledger.agreements(&AgreementCommand::Orders(vec![order]))?.all_created()?;
 //!
-//! let rules = ledger.lookup_rules(&[anna])?.remove(0).expect("something is agreed");
+//! let rules = ledger.lookup_rules(&[anna])?.remove(0).expect("the account has a hold");
 //! assert_eq!(rules.standing.holds[&7].amount, Amount::new(500_00));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```

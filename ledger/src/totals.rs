@@ -3,7 +3,7 @@
 use fen_book::{Account, Amount};
 use std::fmt;
 
-/// A sum over all accounts of a ledger, which can exceed 2^128 even though no single account does.
+/// A sum over all accounts of a ledger. It can exceed 2^128, unlike the balance of one account.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 pub struct Total {
     high: u128,

@@ -69,7 +69,7 @@ pub struct Selection {
     /// Accounts as of the end of this business date. For loans: a table, as of the present business date.
     #[arg(long, value_name = "DATE", value_parser = parse_date, conflicts_with_all = ["from", "to"])]
     as_of: Option<Day>,
-    /// Only customers who agreed that facts about them are shared (`fen customer --shares-facts`), as for a credit bureau: of loans as a
+    /// Only customers who consented to data sharing (`fen customer --shares-facts`), as for a credit bureau: of loans as a
     /// table, instalments, deposits and customers.
     #[arg(long)]
     consented: bool,

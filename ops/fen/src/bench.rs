@@ -149,7 +149,7 @@ pub(crate) struct Arguments {
     /// The workload's random seed: the same seed sends the same transfers.
     #[arg(long, default_value_t = 42)]
     seed: u64,
-    /// Test a running cluster, by its nodes' client addresses. What the test books stays there; use another --seed for each test.
+    /// Test a running cluster, by its nodes' client addresses. The test's transfers remain in the ledger; use another --seed for each test.
     #[arg(long, value_name = "ADDRESS", value_delimiter = ',', conflicts_with_all = ["replicas", "shards", "data"])]
     endpoint: Vec<String>,
     /// With --endpoint: the directory with authority.pem, client.pem and client.key. Without it the connection is not encrypted.
@@ -161,7 +161,7 @@ pub(crate) struct Arguments {
     /// Write a self-contained HTML page with charts.
     #[arg(long, value_name = "FILE.html")]
     report: Option<PathBuf>,
-    /// Play a part in a scenario of several processes.
+    /// Run as one process of a multi-process scenario.
     #[arg(long, value_enum, hide = true)]
     part: Option<RoleName>,
     #[command(flatten)]

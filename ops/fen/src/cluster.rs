@@ -250,7 +250,7 @@ struct Upgrade {
 struct WatchArguments {
     #[command(flatten)]
     reach: ClusterArgs,
-    /// Return once the change is stored, without waiting until it is carried out.
+    /// Return once the change is stored, without waiting until it is complete.
     #[arg(long)]
     detach: bool,
 }

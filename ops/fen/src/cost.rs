@@ -41,7 +41,7 @@ pub(crate) struct Arguments {
     /// model.
     #[arg(long, value_name = "FILE.json", required = true)]
     run: Vec<PathBuf>,
-    /// The price list, with how much accounts are used.
+    /// The price list, including the assumed usage per account.
     #[arg(long, value_name = "FILE.toml")]
     prices: PathBuf,
     /// The percentage of transfers between two shards [default: as in the price list, otherwise 50].
@@ -56,7 +56,7 @@ pub(crate) struct Arguments {
     /// With --aging: the number of open loans for every 100 accounts.
     #[arg(long, value_name = "N", default_value_t = 100, requires = "aging")]
     open_loans: u32,
-    /// Also show the room that so many payments a day need.
+    /// Also show the storage needed for this many payments per day.
     #[arg(long, value_name = "N", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
     payments_per_day: Vec<u64>,
 }

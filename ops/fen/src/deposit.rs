@@ -44,7 +44,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum Action {
-    /// Put deposit products into force, or new versions of them.
+    /// Create deposit products, or new versions of them.
     Product {
         /// The product files, in TOML.
         #[arg(value_name = "FILE", required = true)]

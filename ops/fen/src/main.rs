@@ -150,7 +150,7 @@ struct Fen {
     /// instead.
     #[arg(long, global = true, value_name = "FILE", display_order = GLOBAL_OPTIONS_ORDER)]
     token: Option<PathBuf>,
-    /// With --endpoint: why this is to be done, and under which reference. The person who approves it reads this.
+    /// With --endpoint: the reason and reference for the request, shown to its approver.
     #[arg(long, global = true, value_name = "TEXT", display_order = GLOBAL_OPTIONS_ORDER)]
     reason: Option<String>,
     #[command(subcommand)]

@@ -61,7 +61,7 @@ enum DocumentCommand {
         /// The month.
         #[arg(long, value_name = "YYYY-MM", value_parser = month)]
         month: (Day, Day),
-        /// The directory in which the files are put, such as one from which they are sent or printed.
+        /// The output directory, such as an outbox or a print queue.
         #[arg(long, value_name = "DIR")]
         folder: PathBuf,
         /// Write CSV instead of PDF.
@@ -90,7 +90,7 @@ enum DocumentCommand {
         #[command(flatten)]
         to: DocumentTarget,
     },
-    /// Write the letter to a borrower who is late.
+    /// Write a reminder letter to an overdue borrower.
     Reminder {
         /// The loan.
         #[arg(value_parser = id)]
@@ -106,7 +106,7 @@ enum DocumentCommand {
         /// The loan.
         #[arg(long, value_name = "LOAN", value_parser = id)]
         loan: Option<u128>,
-        /// The day from which the rate holds [default: the business date].
+        /// The day from which the rate applies [default: the business date].
         #[arg(long, value_name = "DATE", value_parser = day)]
         from: Option<Day>,
         #[command(flatten)]

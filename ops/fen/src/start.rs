@@ -63,7 +63,7 @@ pub(crate) struct Arguments {
     /// The node's failure domain, instead of `zone` in the configuration.
     #[arg(long, value_name = "NAME")]
     zone: Option<String>,
-    /// Stop when standard input is closed: for programs that start nodes and may die themselves.
+    /// Stop when standard input is closed: for a parent process that may exit without stopping its nodes.
     #[arg(long, hide = true)]
     until_stdin_closes: bool,
 }

@@ -53,7 +53,7 @@ use webhook::{DeadLetters, Endpoint, Pacing, Webhook};
 /// The interval at which a standby relay checks whether the active one has stopped.
 const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Carries the events of a cluster out.
+/// Deliver a cluster's events to webhooks and Apache Kafka.
 #[derive(Parser, Debug)]
 #[command(name = "fen-relay", version, term_width = 0)]
 struct FenRelay {

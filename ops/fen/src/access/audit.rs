@@ -28,7 +28,7 @@ pub(crate) struct Arguments {
     /// Only this operation, such as `write_off`.
     #[arg(long, value_name = "OPERATION", value_parser = operation)]
     op: Option<Operation>,
-    /// Only what was about this customer, account, loan, transfer, file or certificate: the number, or "loan 17".
+    /// Only entries about this customer, account, loan, transfer, file or certificate: the number, or "loan 17".
     #[arg(long, value_name = "WHAT", default_value = "", hide_default_value = true)]
     about: String,
     /// Only changes and denied changes, not reads.

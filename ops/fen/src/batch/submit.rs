@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     /// Write a status report (pain.002) to this file, whether the payment file is accepted or rejected.
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
-    /// Carry out payments that repeat those of an earlier file.
+    /// Execute payments that duplicate those of an earlier file.
     #[arg(long)]
     confirm_repeats: bool,
     /// Execute and list only the items that no earlier file has paid.

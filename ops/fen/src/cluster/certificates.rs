@@ -36,7 +36,7 @@ pub(super) struct Issue {
     /// With --nodes: a further host name by which clients reach the nodes.
     #[arg(long, value_name = "NAME", value_delimiter = ',', requires = "nodes")]
     host: Vec<String>,
-    /// Configuration files of nodes. The certificates go where these say.
+    /// Configuration files of nodes. The certificates are written to the paths in these files.
     #[arg(value_name = "CONFIG")]
     configs: Vec<PathBuf>,
 }

@@ -70,7 +70,7 @@ pub(super) struct Remind {
     #[arg(long, value_name = "N", conflicts_with_all = ["days_min", "days_max", "letters"])]
     #[arg(value_parser = clap::value_parser!(u32).range(..=366))]
     due_within: Option<u32>,
-    /// Also write a PDF letter for each loan into this folder.
+    /// Also write a PDF letter for each loan into this directory.
     #[arg(long, value_name = "DIR")]
     letters: Option<PathBuf>,
     #[command(flatten)]

@@ -341,7 +341,7 @@ Copies of keys older than --key-days are deleted. After that, customers who were
 pub(super) struct Backup {
     #[command(flatten)]
     folders: BackupDirectories,
-    /// For how many days copies of the keys are kept.
+    /// The retention period of key copies, in days.
     #[arg(long, value_name = "DAYS", default_value_t = KEY_RETENTION_DAYS)]
     key_days: u32,
     #[command(flatten)]
@@ -396,13 +396,13 @@ pub(super) fn restore(options: &Restore, json: bool) -> Result<Exit, Failure> {
 /// A customer's name and contacts, as options.
 #[derive(Args, Debug)]
 pub(super) struct DetailOptions {
-    /// The customer's name. An empty text removes a field; so with those that follow.
+    /// The customer's name. An empty value removes the field, here and in the following options.
     #[arg(long, value_name = "TEXT")]
     name: Option<String>,
     /// The name in another script, or a former one.
     #[arg(long, value_name = "TEXT")]
     other_name: Option<String>,
-    /// The number of an identity card or a register.
+    /// An identity card number or a company registration number.
     #[arg(long, value_name = "TEXT")]
     identity: Option<String>,
     /// The postal address.

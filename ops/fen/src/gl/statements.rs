@@ -27,7 +27,7 @@ struct Shared {
     /// List the ledger accounts behind this account of the chart, each with a command that shows its transfers.
     #[arg(long, value_name = "ACCOUNT", conflicts_with = "rates")]
     detail: Option<String>,
-    /// Show the same a year before beside each figure.
+    /// Show the previous year's figure beside each amount.
     #[arg(long, conflicts_with = "detail")]
     previous: bool,
     /// With --detail: list at most this many accounts.

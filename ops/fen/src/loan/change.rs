@@ -144,7 +144,7 @@ pub(crate) struct Reschedule {
     /// The new due date.
     #[arg(long, value_name = "DATE", value_parser = day, requires = "due")]
     to: Option<Day>,
-    /// The new rate in per cent, by the year or by the day as the loan has it.
+    /// The new rate in per cent, per year or per day, like the loan's current rate.
     #[arg(long, value_name = "PERCENT")]
     rate: Option<String>,
     /// The new number of instalments.
@@ -174,7 +174,7 @@ pub(crate) struct Sell {
     /// The loan's id.
     #[arg(value_name = "LOAN", value_parser = id)]
     loan: u128,
-    /// The buyer's number, as the bank has it.
+    /// The bank's number for the buyer.
     #[arg(value_name = "BUYER", value_parser = id)]
     buyer: u128,
     /// The price. Its difference from the carrying amount is a gain or loss [default: the carrying amount].
