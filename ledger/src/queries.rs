@@ -227,7 +227,7 @@ impl Ledger {
         self.look(move |book| statement::timestamps(&period, book).0)
     }
 
-    /// Returns the callers that requested the given transfers. See [`actor::asked_by`].
+    /// Returns the callers that requested the given transfers. See [`actor::requested_by`].
     ///
     /// # Errors
     /// Same as the linked function.

@@ -462,7 +462,7 @@ def stale_disk_is_restored(bank: Bank, page: Page) -> Iterator[None]:
     old.start()
     yield
     page.do("fen cluster status", says="older copy")
-    page = page.follow("FenNodeDown", "a-new-node-in-its-place")
+    page = page.follow("FenNodeDown", "replace-the-node")
     config = bank.folder / "node-4.toml"
     text = old.config.read_text().replace("node-2", "node-4").replace("127.0.0.2", "127.0.0.4")
     config.write_text(text.replace("node = 2", "node = 4"))
