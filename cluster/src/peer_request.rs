@@ -1,6 +1,6 @@
 //! Requests from a gateway to the leader of a shard, their responses, and the wire encoding of both.
 //!
-//! Read-only queries are defined in `ask/reads.rs`. The tags in this file belong to all other requests
+//! Read-only queries are defined in `peer_request/reads.rs`. The tags in this file belong to all other requests
 //! between nodes.
 
 pub mod cut;

@@ -13,10 +13,10 @@ pub(crate) const HANDSHAKE_SECONDS_MAX: u64 = 5;
 /// Writes queued frames until the queue is closed. All frames that are already queued are sent in one flush.
 pub(crate) async fn write_all<W: AsyncWrite + Unpin>(
     stream: W,
-    lane: StreamKind,
+    stream_kind: StreamKind,
     queue: &mut Receiver<Frame>,
 ) -> Result<(), NetError> {
-    let mut writer = Writer::new(stream, lane);
+    let mut writer = Writer::new(stream, stream_kind);
     while let Some(frame) = queue.recv().await {
         let (mut frames, mut bytes) = (1_usize, frame.body.size());
         writer.write(&frame).await?;

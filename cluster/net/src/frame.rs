@@ -3,7 +3,7 @@
 //! ```text
 //! 0  magic  "FEN1"     8  group   u32     16  id          u64     28  body crc32c  u32
 //! 4  kind   u16       12  length  u32     24  header crc32c over bytes 0..24, u32
-//! 6  lane   u8, zero u8
+//! 6  stream kind u8, zero u8
 //! ```
 
 use crate::NetError;
@@ -52,7 +52,7 @@ impl StreamKind {
     pub(crate) fn from_wire(byte: u8) -> Result<Self, NetError> {
         Self::ALL
             .into_iter()
-            .find(|lane| *lane as u8 == byte)
+            .find(|stream_kind| *stream_kind as u8 == byte)
             .ok_or(NetError::Malformed("unknown stream kind"))
     }
 }
@@ -136,11 +136,11 @@ pub struct Frame {
 }
 
 impl Frame {
-    fn header(&self, lane: StreamKind, length: u32) -> [u8; HEADER_BYTES] {
+    fn header(&self, stream_kind: StreamKind, length: u32) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[0..4].copy_from_slice(&MAGIC);
         header[4..6].copy_from_slice(&self.kind.0.to_le_bytes());
-        header[6] = lane as u8;
+        header[6] = stream_kind as u8;
         header[8..12].copy_from_slice(&self.group.to_le_bytes());
         header[12..16].copy_from_slice(&length.to_le_bytes());
         header[16..24].copy_from_slice(&self.id.to_le_bytes());
@@ -154,21 +154,21 @@ impl Frame {
 /// Coalesces small frames into one write and sends large parts without copying.
 pub(crate) struct Writer<W> {
     stream: W,
-    lane: StreamKind,
+    stream_kind: StreamKind,
     buffer: BytesMut,
 }
 
 impl<W: AsyncWrite + Unpin> Writer<W> {
-    pub(crate) fn new(stream: W, lane: StreamKind) -> Self {
-        Self { stream, lane, buffer: BytesMut::with_capacity(2 * COALESCE_BELOW_BYTES) }
+    pub(crate) fn new(stream: W, stream_kind: StreamKind) -> Self {
+        Self { stream, stream_kind, buffer: BytesMut::with_capacity(2 * COALESCE_BELOW_BYTES) }
     }
 
     /// Buffers a frame. It is sent no later than the next [`Writer::flush`].
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<(), NetError> {
-        let (bytes, limit) = (frame.body.size(), self.lane.body_bytes_max());
+        let (bytes, limit) = (frame.body.size(), self.stream_kind.body_bytes_max());
         let length = u32::try_from(bytes).ok().filter(|_| bytes <= limit);
         let length = length.ok_or(NetError::TooLarge { bytes, limit })?;
-        self.buffer.extend_from_slice(&frame.header(self.lane, length));
+        self.buffer.extend_from_slice(&frame.header(self.stream_kind, length));
         for part in &frame.body.0 {
             if part.len() >= COALESCE_BELOW_BYTES {
                 self.write_buffer().await?;
@@ -200,7 +200,7 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
 /// arrive completely within [`FRAME_SECONDS_MAX`].
 pub(crate) async fn read<R: AsyncRead + Unpin>(
     stream: &mut R,
-    lane: StreamKind,
+    stream_kind: StreamKind,
 ) -> Result<Option<Frame>, NetError> {
     let mut header = [0; HEADER_BYTES];
     let bytes_read = stream.read(&mut header).await?;
@@ -208,13 +208,13 @@ pub(crate) async fn read<R: AsyncRead + Unpin>(
         return Ok(None);
     }
     let limit = Duration::from_secs(FRAME_SECONDS_MAX);
-    let rest = tokio::time::timeout(limit, read_rest(stream, lane, header, bytes_read)).await;
+    let rest = tokio::time::timeout(limit, read_rest(stream, stream_kind, header, bytes_read)).await;
     rest.unwrap_or(Err(NetError::Timeout { milliseconds: FRAME_SECONDS_MAX * 1_000 })).map(Some)
 }
 
 async fn read_rest<R: AsyncRead + Unpin>(
     stream: &mut R,
-    lane: StreamKind,
+    stream_kind: StreamKind,
     mut header: [u8; HEADER_BYTES],
     bytes_read: usize,
 ) -> Result<Frame, NetError> {
@@ -228,10 +228,10 @@ async fn read_rest<R: AsyncRead + Unpin>(
     if crc32c::crc32c(&header[..24]) != u32_at(24) {
         return Err(NetError::Malformed("header checksum mismatch"));
     }
-    if StreamKind::from_wire(header[6])? != lane {
+    if StreamKind::from_wire(header[6])? != stream_kind {
         return Err(NetError::Malformed("the frame belongs to another stream kind"));
     }
-    let limit = lane.body_bytes_max();
+    let limit = stream_kind.body_bytes_max();
     let bytes = usize::try_from(u32_at(12)).unwrap_or(usize::MAX);
     if bytes > limit {
         return Err(NetError::TooLarge { bytes, limit });
@@ -262,12 +262,12 @@ async fn read_rest<R: AsyncRead + Unpin>(
 /// # Panics
 /// Panics if a runtime cannot be created.
 #[cfg(any(test, feature = "fuzz"))]
-pub fn frames(bytes: &[u8], lane: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
+pub fn frames(bytes: &[u8], stream_kind: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let (mut stream, mut frames) = (bytes, Vec::new());
     runtime.expect("failed to build a single-threaded runtime").block_on(async {
         loop {
-            match read(&mut stream, lane).await {
+            match read(&mut stream, stream_kind).await {
                 Ok(Some(frame)) => frames.push(frame),
                 Ok(None) => return (frames, Ok(())),
                 Err(error) => return (frames, Err(error)),
@@ -289,11 +289,11 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn encode_frames(frames: &[Frame], lane: StreamKind) -> Vec<u8> {
+    fn encode_frames(frames: &[Frame], stream_kind: StreamKind) -> Vec<u8> {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let mut bytes = Vec::new();
         runtime.block_on(async {
-            let mut writer = Writer::new(&mut bytes, lane);
+            let mut writer = Writer::new(&mut bytes, stream_kind);
             for frame in frames {
                 writer.write(frame).await.unwrap();
             }

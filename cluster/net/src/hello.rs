@@ -22,7 +22,7 @@ pub struct Hello {
     /// The intended recipient.
     pub to: NodeId,
     /// The kind of traffic that the connection will carry.
-    pub lane: StreamKind,
+    pub stream_kind: StreamKind,
     /// The versions that the sender's binary supports.
     pub release: Release,
 }
@@ -33,7 +33,7 @@ impl Hello {
     fn encode(self, introduction: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HELLO_BYTES + introduction.len());
         bytes.extend_from_slice(&self.release.protocol.to_le_bytes());
-        bytes.extend_from_slice(&[self.lane as u8, 0]);
+        bytes.extend_from_slice(&[self.stream_kind as u8, 0]);
         bytes.extend_from_slice(&self.cluster.0.to_le_bytes());
         bytes.extend_from_slice(&self.from.0.to_le_bytes());
         bytes.extend_from_slice(&self.to.0.to_le_bytes());
@@ -58,7 +58,7 @@ impl Hello {
             cluster: ClusterId(u128::from_le_bytes(cluster)),
             from: NodeId(u64::from_le_bytes(from)),
             to: NodeId(u64::from_le_bytes(to)),
-            lane: StreamKind::from_wire(bytes[2])?,
+            stream_kind: StreamKind::from_wire(bytes[2])?,
             release,
         })
     }

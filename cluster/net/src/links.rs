@@ -78,11 +78,12 @@ impl Links {
     }
 
     /// Returns the connection to a peer. It is established lazily, on the first send.
-    pub fn link(&self, to: NodeId, address: &str, lane: StreamKind) -> Link {
+    pub fn link(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
-        let link = links.entry((to, address.to_owned(), lane)).or_insert_with(|| {
+        let link = links.entry((to, address.to_owned(), stream_kind)).or_insert_with(|| {
             let release = self.shared.peer_versions.release();
-            let hello = Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, lane, release };
+            let hello =
+                Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, stream_kind, release };
             Link::start(hello, address.to_owned(), &self.shared, false)
         });
         link.clone()
@@ -90,9 +91,10 @@ impl Links {
 
     /// Returns a dedicated connection to exactly this address, ignoring the node's address in the cluster
     /// directory.
-    pub fn link_to_address(&self, to: NodeId, address: &str, lane: StreamKind) -> Link {
+    pub fn link_to_address(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
         let release = self.shared.peer_versions.release();
-        let hello = Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, lane, release };
+        let hello =
+            Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, stream_kind, release };
         Link::start(hello, address.to_owned(), &self.shared, true)
     }
 }
@@ -261,7 +263,7 @@ impl Dialler {
                         };
                         // The peer may run a different release on the next connection.
                         self.protocol.store(self.hello.release.protocol_min, Ordering::Relaxed);
-                        tracing::debug!(peer = %self.address, lane = ?self.hello.lane, end = end_reason, "connection ended");
+                        tracing::debug!(peer = %self.address, stream_kind = ?self.hello.stream_kind, end = end_reason, "connection ended");
                     }
                     Err(error) => {
                         self.record_error(&error);
@@ -286,7 +288,7 @@ impl Dialler {
         if matches!(error, NetError::Rejected(_)) && !is_repeated {
             tracing::warn!(peer = %self.address, %reason, "peer rejected this node");
         } else {
-            tracing::debug!(peer = %self.address, lane = ?self.hello.lane, %reason, "cannot connect");
+            tracing::debug!(peer = %self.address, stream_kind = ?self.hello.stream_kind, %reason, "cannot connect");
         }
     }
 
@@ -344,14 +346,14 @@ impl Dialler {
             "all senders were dropped".to_owned()
         };
         let write = async {
-            match write_all(write_half, self.hello.lane, &mut queued).await {
+            match write_all(write_half, self.hello.stream_kind, &mut queued).await {
                 Ok(()) => "the write queue was closed".to_owned(),
                 Err(error) => error.to_string(),
             }
         };
         let read = async {
             loop {
-                match frame::read(&mut read_half, self.hello.lane).await {
+                match frame::read(&mut read_half, self.hello.stream_kind).await {
                     Ok(Some(frame)) => {
                         if let Err(reason) = self.deliver(frame) {
                             return reason.to_owned();

@@ -193,7 +193,7 @@ async fn handle_connection(
     let (queue, queued) = mpsc::channel(QUEUE_FRAMES_MAX);
     let mut session = sessions.open(&hello, Outbox { queue });
     tokio::select! {
-        result = exchange(connection, hello.lane, queued, &mut *session) => result,
+        result = exchange(connection, hello.stream_kind, queued, &mut *session) => result,
         error = security::revoked(caller.as_ref()) => Err(error),
     }
 }

@@ -2,7 +2,7 @@
 //! them.
 //!
 //! A replica reports the command at which it stopped and the reason. Once more than half of the shard's
-//! intended voters report the same failure, the command is listed; see `shard/passed_over.rs` for the
+//! intended voters report the same failure, the command is listed; see `shard/skipped.rs` for the
 //! consequences. A failure that only one replica reports is local to that replica.
 //!
 //! **Invariants.** A listed command stays listed, including in snapshots, backups and archived logs of the

@@ -7,7 +7,7 @@
 //!
 //! **Invariants.** Texts are readable once their last chunk is durable. Erased data never reappears: an empty
 //! tombstone file remains, whose name gives the key and, for a partial erasure, the range. Uploading a chunk
-//! is idempotent. A node that is new or was down catches up from the others (`texts/catch_up.rs`), and reads
+//! is idempotent. A node that is new or was down catches up from the others (`payer_texts/catch_up.rs`), and reads
 //! go to them until then. **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
 pub(crate) mod catch_up;

@@ -5,7 +5,7 @@
 //! modified only through its own commands: each step of a cross-shard transfer is one or two of them. Every
 //! step is idempotent.
 //!
-//! Threads and disks are deliberately absent; see `shard.rs`. Tested in `crossing/tests.rs`.
+//! Threads and disks are deliberately absent; see `shard.rs`. Tested in `cross_shard_transfer/tests.rs`.
 
 mod admission;
 mod amount_limit;

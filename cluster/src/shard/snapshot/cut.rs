@@ -1,5 +1,5 @@
 //! The cross-shard balances in a shard's snapshot, recorded when its checkpoint starts. They are used to
-//! check the snapshots of several shards against each other (`gateway/cut.rs`).
+//! check the snapshots of several shards against each other (`gateway/clearing_check.rs`).
 
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
