@@ -46,7 +46,7 @@ pub const AUDIT_BATCH_LOANS: u32 = 1_000;
 
 /// Checks up to [`AUDIT_BATCH_LOANS`] loans, starting at `first`, and reports those that do not match their events.
 pub(crate) fn audit_loan_batch(book: &Book, first: u32) -> Vec<String> {
-    book.loans().audit_lives(book.accounts(), first, AUDIT_BATCH_LOANS)
+    book.loans().audit_loan_states(book.accounts(), first, AUDIT_BATCH_LOANS)
 }
 
 /// Audits a book that holds its entire journal, without refolding its loans.

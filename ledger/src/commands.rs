@@ -22,14 +22,14 @@ fn prepare_unchanged(body: Body, _now: impl Fn() -> Timestamp) -> Prepared {
 }
 
 fn loans(command: &LoanCommand, now: impl Fn() -> Timestamp) -> Prepared {
-    match command.refusal() {
+    match command.rejection() {
         Some(status) => Err(Reply::Loans(LoanReply::Product(Outcome { timestamp: now(), status }))),
         None => Ok(Body::Loans(command.encode())),
     }
 }
 
 fn agreements(command: &AgreementCommand, now: impl Fn() -> Timestamp) -> Prepared {
-    match command.refusal() {
+    match command.rejection() {
         Some(status) => Err(Reply::Agreements(vec![Outcome { timestamp: now(), status }])),
         None => Ok(Body::Agreements(command.encode())),
     }

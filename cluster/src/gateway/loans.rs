@@ -76,7 +76,7 @@ impl Gateway {
             ledger: product.ledger.get(),
             command: HEXLOWER.encode(&command),
         };
-        let mut directory = self.directory_supporting(product.needs(), call).await?;
+        let mut directory = self.directory_supporting(product.required_behaviour(), call).await?;
         if let Some(status) = product_rejection(&directory, product) {
             return Ok(result_of(status.name()));
         }
@@ -191,7 +191,7 @@ impl Gateway {
         orders: &[LoanOrder],
         call: &Call,
     ) -> Result<Vec<GroupId>, ServeError> {
-        let required = orders.iter().map(|order| order.act.needs()).max().unwrap_or_default();
+        let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
         let directory = self.directory_supporting(required, call).await?;
         let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
         // A shard would choose the same date, but only for itself.

@@ -159,6 +159,9 @@ impl SlotGuard<'_> {
             self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(account_id));
         // An account that has permanently moved to another shard is not found here, and the command gets that
         // status.
-        !is_leaving && self.slot_ownership.accepts_writes(loans.whose(loan, accounts).unwrap_or(account_id))
+        !is_leaving
+            && self
+                .slot_ownership
+                .accepts_writes(loans.borrower_account(loan, accounts).unwrap_or(account_id))
     }
 }

@@ -53,7 +53,7 @@ impl dyn Connection + '_ {
     /// # Errors
     /// See [`Connection::execute`].
     pub fn execute_loan_command(&self, command: &LoanCommand) -> Result<LoanReply, ConnectionError> {
-        if let Some(status) = command.refusal() {
+        if let Some(status) = command.rejection() {
             return Ok(LoanReply::Product(Outcome { timestamp: Timestamp::ZERO, status }));
         }
         let Reply::Loans(reply) = self.execute(Body::Loans(command.encode()))? else {
@@ -151,7 +151,7 @@ impl dyn Connection + '_ {
         &self,
         command: &AgreementCommand,
     ) -> Result<Vec<Outcome<AgreementStatus>>, ConnectionError> {
-        if let Some(status) = command.refusal() {
+        if let Some(status) = command.rejection() {
             return Ok(vec![Outcome { timestamp: Timestamp::ZERO, status }]);
         }
         let Reply::Agreements(outcomes) = self.execute(Body::Agreements(command.encode()))? else {

@@ -91,7 +91,7 @@ fn put_deposit_products(
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
         let command = AgreementCommand::PutProduct(Box::new(product));
-        if let Some(status) = command.refusal() {
+        if let Some(status) = command.rejection() {
             outcomes.push(Outcome { timestamp: ledger.clock(), status });
         } else if let Reply::Agreements(results) =
             ledger.submit(Body::Agreements(command.encode()))?.wait()?

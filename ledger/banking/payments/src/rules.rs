@@ -344,7 +344,7 @@ impl Rules {
             days_off: days("days_off", &self.dates.days_off)?,
             working_days: days("working_days", &self.dates.working_days)?,
         };
-        if !holidays.rises() || WEEKDAYS.iter().all(|(day, _)| holidays.weekend.contains(day)) {
+        if !holidays.is_sorted() || WEEKDAYS.iter().all(|(day, _)| holidays.weekend.contains(day)) {
             return Err(
                 "dates: list each day once, in ascending order, and leave at least one business day per week"
                     .to_owned(),

@@ -4,7 +4,8 @@
 
 use crate::account::{AccountFlags, Balances};
 use crate::accounts::Accounts;
-use crate::agreement::command::AgreementAction;
+use crate::agreement::command::{AgreementAction, AgreementCommand};
+use crate::agreement::status::AgreementStatus;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::callers::RecordedCallers;
@@ -12,6 +13,17 @@ use crate::command::{AccountFilter, BalanceLine, Command, QueryFilter};
 use crate::customer::{Customer, Customers};
 use crate::day_end_item::{DayEndItem, DayEndTask};
 use crate::home::{Side, Slots};
+use crate::loan::classes::Classes;
+use crate::loan::command::LoanCommand;
+use crate::loan::contract::Contract;
+use crate::loan::holidays::Holidays;
+use crate::loan::lifecycle::LoanLifecycle;
+use crate::loan::loans::{Loan, Loans};
+use crate::loan::money::{Money, Parts};
+use crate::loan::order::{LoanAction, LoanId};
+use crate::loan::product::{Product, SpecifiedTerms};
+use crate::loan::product_status::ProductStatus;
+use crate::loan::row::Row;
 use crate::movement::{AccountSide, Movement};
 use crate::non_money::NonMoneyReader;
 use crate::payment_files::{BatchEntry, Batches, Instruction, StandingInstructions};
@@ -309,4 +321,97 @@ impl TransferFlags {
     pub const ELSEWHERE: Self = Self::CROSS_SHARD;
     pub const FROM_ELSEWHERE: Self = Self::FROM_OTHER_SHARD;
     pub const TO_ELSEWHERE: Self = Self::TO_OTHER_SHARD;
+}
+
+#[doc(hidden)]
+impl AgreementCommand {
+    pub fn refusal(&self) -> Option<AgreementStatus> {
+        self.rejection()
+    }
+}
+
+#[doc(hidden)]
+impl LoanCommand {
+    pub fn refusal(&self) -> Option<ProductStatus> {
+        self.rejection()
+    }
+}
+
+#[doc(hidden)]
+impl Loans {
+    pub fn whose(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
+        self.borrower_account(id, accounts)
+    }
+
+    pub fn audit_lives(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
+        self.audit_loan_states(accounts, first, count)
+    }
+
+    pub fn life<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
+        self.lifecycle(loan)
+    }
+
+    pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
+        self.watch_list(accounts, limit)
+    }
+}
+
+#[doc(hidden)]
+impl Classes {
+    pub fn thresholds_rise(&self) -> bool {
+        self.has_increasing_thresholds()
+    }
+
+    pub fn stages_rise(&self) -> bool {
+        self.has_increasing_stages()
+    }
+}
+
+#[doc(hidden)]
+impl Holidays {
+    pub fn rises(&self) -> bool {
+        self.is_sorted()
+    }
+}
+
+#[doc(hidden)]
+impl Contract {
+    pub fn kept_back(&self, drawn: Money) -> Parts {
+        self.withheld(drawn)
+    }
+}
+
+#[doc(hidden)]
+impl LoanLifecycle<'_> {
+    pub fn bears_lateness(&self) -> bool {
+        self.accrues_penalty_interest()
+    }
+}
+
+#[doc(hidden)]
+impl LoanAction {
+    pub fn needs(&self) -> Behaviour {
+        self.required_behaviour()
+    }
+}
+
+#[doc(hidden)]
+impl SpecifiedTerms {
+    pub fn needs(&self) -> Behaviour {
+        self.required_behaviour()
+    }
+}
+
+#[doc(hidden)]
+impl Row {
+    pub fn level_is_nothing(&self) -> bool {
+        self.has_no_principal_or_interest()
+    }
+}
+
+#[doc(hidden)]
+impl Product {
+    pub fn needs(&self) -> Behaviour {
+        self.required_behaviour()
+    }
 }

@@ -37,14 +37,17 @@ fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
     };
     assert_eq!(figures(shard), figures(reference));
     let (all, accounts) = (book.loans(), book.accounts());
-    assert_eq!(all.to_watch(accounts, 1_000), expected.loans().to_watch(accounts, 1_000));
+    assert_eq!(all.watch_list(accounts, 1_000), expected.loans().watch_list(accounts, 1_000));
     for account in (0..BORROWERS).map(borrower) {
         assert_eq!(all.of_account(account, accounts), expected.loans().of_account(account, accounts));
         assert_eq!(book.receivables_of(account), expected.receivables_of(account));
     }
     for order in loans.iter().step_by(7) {
         assert_eq!(all.view(order.loan_id, accounts), expected.loans().view(order.loan_id, accounts));
-        assert_eq!(all.whose(order.loan_id, accounts), expected.loans().whose(order.loan_id, accounts));
+        assert_eq!(
+            all.borrower_account(order.loan_id, accounts),
+            expected.loans().borrower_account(order.loan_id, accounts)
+        );
         assert_eq!(all.order(order.id, accounts), expected.loans().order(order.id, accounts));
         assert_eq!(book.decisions().get(order.loan_id), expected.decisions().get(order.loan_id));
     }

@@ -295,7 +295,7 @@ reports! {
     /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
     LoansToWatch(nothing: ()) -> LoanSummary, CONCATENATE, |book| {
-        each(&book.loans().to_watch(book.accounts(), LIST_ENTRIES_MAX), |id| book.loans().view(*id, book.accounts()))
+        each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_MAX), |id| book.loans().view(*id, book.accounts()))
     };
 
     /// Applications that were referred for manual review and are still undecided. Newest first, at most 100

@@ -287,7 +287,7 @@ impl AgreementCommand {
     }
 
     /// Returns the status with which every book rejects a product that cannot be encoded in the log.
-    pub fn refusal(&self) -> Option<AgreementStatus> {
+    pub fn rejection(&self) -> Option<AgreementStatus> {
         let Self::PutProduct(product) = self else { return None };
         let round_trips = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
         if round_trips { None } else { product.first_contradiction() }

@@ -149,7 +149,7 @@ impl Loans {
 
     /// Refolds up to `count` loans, starting at `first` in creation order, and reports those that do not
     /// match their events.
-    pub fn audit_lives(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
+    pub fn audit_loan_states(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         // Loans that moved to another shard are audited there.
         let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));

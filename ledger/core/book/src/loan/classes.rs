@@ -104,12 +104,12 @@ impl Default for Classes {
 
 impl Classes {
     /// Returns whether the class thresholds strictly increase.
-    pub fn thresholds_rise(&self) -> bool {
+    pub fn has_increasing_thresholds(&self) -> bool {
         self.more_days_than.windows(2).all(|pair| pair[0] < pair[1])
     }
 
     /// Returns whether stage 3 starts after stage 2.
-    pub fn stages_rise(&self) -> bool {
+    pub fn has_increasing_stages(&self) -> bool {
         self.stage_days[0] < self.stage_days[1]
     }
 

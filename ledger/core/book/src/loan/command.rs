@@ -88,7 +88,7 @@ impl LoanCommand {
     /// Returns the status that any book would give a product that cannot be encoded in the log, because its
     /// lists are too long or its amounts are out of range. All other commands are validated by the book that
     /// receives them.
-    pub fn refusal(&self) -> Option<ProductStatus> {
+    pub fn rejection(&self) -> Option<ProductStatus> {
         let Self::PutProduct(product) = self else { return None };
         let fits = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
         if fits { None } else { product.first_contradiction() }

@@ -98,7 +98,7 @@ pub struct Contract {
 
 impl Contract {
     /// Returns the amounts withheld from a draw: its fee, and its down payment if the contract withholds it.
-    pub fn kept_back(&self, drawn: Money) -> Parts {
+    pub fn withheld(&self, drawn: Money) -> Parts {
         let principal = match self.down_payment_from {
             DownPaymentFrom::Repayment => Money::ZERO,
             DownPaymentFrom::Draw => {

@@ -83,7 +83,7 @@ impl Holidays {
     }
 
     /// Returns whether the lists are strictly ascending, as binary search requires.
-    pub fn rises(&self) -> bool {
+    pub fn is_sorted(&self) -> bool {
         let is_ascending = |days: &[Day]| days.windows(2).all(|pair| pair[0] < pair[1]);
         is_ascending(&self.days_off) && is_ascending(&self.working_days)
     }

@@ -212,7 +212,7 @@ impl LoanAction {
 
     /// Returns the earliest behaviour version that supports the action. A mixed-release cluster accepts only
     /// what its oldest replica can read.
-    pub fn needs(&self) -> Behaviour {
+    pub fn required_behaviour(&self) -> Behaviour {
         if matches!(self, Self::SellAt { .. } | Self::WaiveDebt { .. } | Self::Settle { .. }) {
             return Behaviour::since(Behaviour::supports_waivers_and_sale_prices);
         }

@@ -338,7 +338,7 @@ impl Loans {
     /// Returns the watch list up to the given length, most days past due first. It contains loans that are
     /// past due or are classified below normal for another reason, such as restructured loans under
     /// observation. It reads every loan that is not retired.
-    pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
+    pub fn watch_list(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         let mut found = Vec::new();
         for slot in self.register.active_slots() {
             let PortfolioLoan { classification, lost_principal, category, .. } =

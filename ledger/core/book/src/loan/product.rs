@@ -215,7 +215,7 @@ fn exceeds_by_days((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> 
 impl SpecifiedTerms {
     /// Returns the earliest behaviour version that supports all specified terms. A mixed-release cluster
     /// accepts only what its oldest replica can read.
-    pub fn needs(&self) -> Behaviour {
+    pub fn required_behaviour(&self) -> Behaviour {
         let is_newer_day_count =
             matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
         if is_newer_day_count { Behaviour::SECOND } else { Behaviour::FIRST }
@@ -223,8 +223,8 @@ impl SpecifiedTerms {
 }
 
 impl Product {
-    /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::needs`].
-    pub fn needs(&self) -> Behaviour {
+    /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::required_behaviour`].
+    pub fn required_behaviour(&self) -> Behaviour {
         if self.pricing != Pricing::default() {
             return Behaviour::since(Behaviour::supports_pricing_rules);
         }

@@ -151,7 +151,7 @@ impl Row {
     }
 
     /// Returns whether neither principal nor interest is due.
-    pub fn level_is_nothing(&self) -> bool {
+    pub fn has_no_principal_or_interest(&self) -> bool {
         (self.due.principal + self.due.interest).is_zero()
     }
 

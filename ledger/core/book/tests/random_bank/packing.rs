@@ -34,7 +34,11 @@ fn query_results(bank: &Bank) -> Vec<String> {
         ));
     }
     for id in (11..=15).chain(bank.ids.iter().copied()) {
-        results.push(format!("{:?} {}", book.loans().whose(id, accounts), book.loans().holds_event(id)));
+        results.push(format!(
+            "{:?} {}",
+            book.loans().borrower_account(id, accounts),
+            book.loans().holds_event(id)
+        ));
     }
     results
 }

@@ -54,7 +54,7 @@ impl Plain {
 
     /// Returns whether a loan disbursed on this day is guaranteed a schedule for any principal. If not, only
     /// a walk to the end can decide.
-    pub fn is_sure(&self, disbursed_on: Day) -> bool {
+    pub fn always_has_schedule(&self, disbursed_on: Day) -> bool {
         let is_level = self.amortisation == Amortisation::EqualInstalment;
         let days = match self.period.unit {
             PeriodUnit::Day => 1,

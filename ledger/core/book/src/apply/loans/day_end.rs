@@ -208,7 +208,7 @@ impl Book {
                 let ahead = slots.get(index..).unwrap_or_default();
                 self.prefetch_loans(ahead.get(..PREFETCH_GROUP).unwrap_or(ahead));
             }
-            self.day_end_item = Some(DayEndItem::Loan(*slot));
+            self.day_end_item = Some(DayEndItem::Loan(*slot).into());
             #[cfg(feature = "planted")]
             crate::planted::fail_at_loan(self.loans.register.record(*slot).id);
             self.reprice_by_product(*slot, day, timestamp, prefetch);

@@ -53,7 +53,7 @@ impl Book {
     /// Returns the borrower's account for a loan of either kind, even if it has moved to another shard.
     pub fn borrower_of(&self, id: LoanId) -> Option<AccountId> {
         let takings = self.microfinance.by_id.get(&id).map(|(slot, _)| self.accounts.get(*slot).id);
-        takings.or_else(|| self.loans.whose(id, &self.accounts))
+        takings.or_else(|| self.loans.borrower_account(id, &self.accounts))
     }
 
     /// Returns a takings loan's summary, unless it has moved to another shard.
