@@ -383,7 +383,7 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     /// Returns whether overdue principal accrues penalty interest.
-    pub fn bears_lateness(&self) -> bool {
+    pub fn accrues_penalty_interest(&self) -> bool {
         self.contract.penalty_multiple.is_some_and(|multiple| !multiple.is_zero())
             && !self.terms.rate.percent.is_zero()
     }

@@ -39,7 +39,7 @@ pub(crate) struct ProductVersions {
     pub(crate) exposure: Money,
     /// The number of borrowers with an outstanding balance.
     pub(crate) borrowers: u32,
-    /// The exposure and the borrowers that other shards may have; see [`crate::Book::set_lent_elsewhere`].
+    /// The exposure and the borrowers that other shards may have; see [`crate::Book::set_remote_usage`].
     pub(crate) elsewhere: [i128; 2],
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidies: BTreeMap<u128, Money>,
@@ -183,7 +183,7 @@ impl Loans {
     }
 
     /// Returns a loan's borrower account, even if the loan has moved to another shard.
-    pub fn whose(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
+    pub fn borrower_account(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
         let slot = self.register.find(id, false).or_else(|| self.register.find(id, true))?;
         Some(accounts.get(self.register.record(slot).account).id)
     }
@@ -250,7 +250,7 @@ impl Loans {
     }
 
     /// Computes a loan's state as of the business date.
-    pub fn life<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
+    pub fn lifecycle<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
         let state_of = loan.fold(&loan.events, self.today());
         let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
         LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of }
