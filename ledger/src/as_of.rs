@@ -109,7 +109,7 @@ pub fn read_as_of<T: Send + 'static>(
             }
             let mut past_balances = snapshot;
             book.visit_balances_before(number, |slot, balances| {
-                past_balances.insert_if_absent(slot, balances)
+                past_balances.insert_if_absent(slot, balances);
             });
             ReadAttempt::Done(reader(&AsOf { book, past_balances: &past_balances, close }))
         })?;

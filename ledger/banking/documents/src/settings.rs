@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 /// The name of the settings file.
 const FILE: &str = "paper.toml";
-/// The environment variable that names a settings file override_path.
+/// The environment variable that overrides the path of the settings file.
 const FILE_VARIABLE: &str = "FEN_PAPER_CONFIG";
 
 /// Settings for outgoing mail.

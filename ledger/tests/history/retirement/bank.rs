@@ -36,7 +36,7 @@ pub(super) fn borrower(number: u128) -> AccountId {
     AccountId::new((number % BORROWERS + 10) << 64 | 1)
 }
 
-/// A shard on a disk. The journal is journal_disk and stays empty, because the tests post less than a chunk.
+/// A shard on a disk. The journal is on another disk and stays empty, because the tests post less than a chunk.
 pub(super) struct Replica {
     pub(super) shard: Shard,
     pub(super) store: PageStore,
