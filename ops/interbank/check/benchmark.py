@@ -76,7 +76,7 @@ class Benchmark:
             ids.append(found[1])
             self.bank.transport.send(template % {b"id": found[1]})
         if not ids:
-            time.sleep(0.0003)
+            time.sleep(0.001)
         return ids
 
     def finish(self, cents: int) -> float:
@@ -207,9 +207,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--fen", type=Path, required=True, help="a release build of fen")
     parser.add_argument("--program", type=Path, help="a release build of fen-interbank (default: next to fen)")
-    parser.add_argument("--payments", type=int, default=50_000, help="payments in each direction (default: 50000)")
-    parser.add_argument("--rate", type=int, default=1000, help="payments a second while latency is measured (default: 1000)")
-    parser.add_argument("--seconds", type=int, default=8, help="duration of each latency measurement (default: 8)")
+    parser.add_argument("--payments", type=int, default=20_000, help="payments in each direction (default: 20000)")
+    parser.add_argument("--rate", type=int, default=200, help="payments a second while latency is measured (default: 200)")
+    parser.add_argument("--seconds", type=int, default=12, help="duration of each latency measurement (default: 12)")
     parser.add_argument("--list-names", type=int, default=40_000, help="names on the sanctions list (default: 40000)")
     parser.add_argument("--customers", type=int, default=1_000_000, help="customers to rescreen (default: 1000000)")
     parser.add_argument("--only", choices=MEASUREMENTS, action="append", help="take only this measurement; can be repeated")

@@ -270,10 +270,8 @@ fn describe_external(transfer: &Transfer) -> Option<Markup> {
         return interbank::card_payment(transfer).map(|name| html! { (display_term(name)) });
     };
     let (text, settings) = (format!("{} {payment}", display_term(name)), BankSettings::current());
-    Some(match settings.interbank_url() {
-        Some(url) => link(&format!("{url}/payments/{payment}"), &text),
-        None => html! { (text) },
-    })
+    let linked = settings.interbank_url().map(|url| link(&format!("{url}/payments/{payment}"), &text));
+    Some(linked.unwrap_or_else(|| html! { (text) }))
 }
 
 /// Renders a short description of a transfer. For a loan posting, it includes the loan and the component that
