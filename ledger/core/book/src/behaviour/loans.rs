@@ -84,6 +84,8 @@ rules! {
     applies_corrections_to_existing_loans since SIXTH;
     /// A change of rate or schedule leaves the subsidy of earlier days unchanged.
     keeps_past_subsidy since SIXTH;
+    /// A reversal that raises a loan's interest also raises its subsidy, up to the borrower's cap.
+    restores_subsidy_on_reversal since SIXTH;
     /// Payments in advance are allocated again after a change of schedule.
     reallocates_advance_payments since SIXTH;
     /// A period that a rescheduling lengthens or shortens is charged pro rata.
@@ -94,6 +96,18 @@ rules! {
     /// The number of instalments cannot change once all of them are past, because the new ones would repay
     /// nothing.
     rejects_term_changes_after_maturity since SIXTH;
+    /// A new term or due date never recalculates an instalment that is due on the event's date and whose period
+    /// is already closed, and always recalculates one that is moved to that date.
+    keeps_closed_periods_closed since SIXTH;
+    /// The charges of the instalments that a shorter term removes are due with the new last instalment.
+    keeps_charges_of_removed_instalments since SIXTH;
+    /// With interest on the balance, a late fee is a share of what the instalment billed, not of its plan.
+    bases_late_fees_on_billed_amounts since SIXTH;
+    /// A new plan never lowers an instalment's fee below the part that was waived.
+    keeps_waived_instalment_fees since SIXTH;
+    /// Interest-free periods cost nothing in a settlement, a prepayment or a new schedule, and no event loses
+    /// deferred interest or bills it twice.
+    honours_interest_grace since SIXTH;
     /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
     keeps_past_days_when_drawing since SIXTH;
     /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one

@@ -48,6 +48,14 @@ impl Exact {
         }
     }
 
+    /// Subtracts an amount, down to zero.
+    pub(crate) fn less(self, amount: Money) -> Self {
+        if amount.is_zero() {
+            return self;
+        }
+        Self::from((self.to_rational() - exact(amount)).max(BigRational::zero()))
+    }
+
     /// Adds the interest on a positive amount.
     pub(crate) fn add(&mut self, sum: Money, factor: Factor) {
         match sum.to_amount().get().checked_mul(factor.numerator()) {

@@ -17,6 +17,10 @@ impl LoanLifecycle<'_> {
     ) -> Result<(), LoanStatus> {
         let on = effect.on;
         let (days_past_due, rate, before) = (self.days_past_due(on), self.terms.rate, self.due_dates());
+        if !before.contains(&on) && self.event_behaviour.keeps_closed_periods_closed() {
+            // An instalment that the change makes due today is not final yet.
+            self.billed_before = self.billed_before.min(Some(on));
+        }
         let advance = self.withdraw_advance(on);
         change(self)?;
         if !advance.keys().all(|key| self.rows.iter().any(|row| row.key == key)) {

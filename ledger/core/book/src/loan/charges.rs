@@ -26,6 +26,9 @@ impl LoanLifecycle<'_> {
     /// Charges the late fee, once, on each instalment that has been overdue for the product's number of days.
     fn charge_late_fees(&mut self, to: Day) {
         let Some(late) = self.contract.fees.late else { return };
+        if self.event_behaviour.bases_late_fees_on_billed_amounts() {
+            self.reprice_on_balance(to);
+        }
         let rounding = &self.contract.terms.rounding;
         for row in &mut self.rows {
             let charged_from = row.due_on.plus_days(i64::from(late.after_days));
@@ -45,6 +48,22 @@ impl LoanLifecycle<'_> {
         row.due[component_of(kind)] += amount;
         let row_key = row.key;
         self.charges.push(Charged { event, kind, amount, waived: Money::ZERO, due_on, row_key });
+    }
+
+    /// Adds the charges of the rows with these keys to another row, before those rows are removed.
+    pub(super) fn move_charges(&mut self, keys: &[u32], index: usize) {
+        let (mut due, mut waived) = (Parts::ZERO, Parts::ZERO);
+        for row in self.rows.iter_mut().filter(|row| keys.contains(&row.key)) {
+            row.drop_planned_fee();
+            due += Parts { fees: row.due.fees, penalties: row.due.penalties, ..Parts::ZERO };
+            waived += Parts { fees: row.waived.fees, penalties: row.waived.penalties, ..Parts::ZERO };
+        }
+        let Some(row) = self.rows.get_mut(index) else { return };
+        row.due += due;
+        row.waived += waived;
+        for charge in self.charges.iter_mut().filter(|charge| keys.contains(&charge.row_key)) {
+            charge.row_key = row.key;
+        }
     }
 
     /// Returns the index of the first instalment due on or after a day. After the last instalment, returns

@@ -221,6 +221,15 @@ impl<'a> LoanLifecycle<'a> {
         Ok(lifecycle)
     }
 
+    /// Returns this state as an event of a behaviour version would find it, so that the payoff amount is the
+    /// one that a settlement will charge.
+    pub(super) fn before_event_under(mut self, behaviour: Behaviour) -> Self {
+        if behaviour.applies_corrections_to_existing_loans() {
+            self.event_behaviour = self.event_behaviour.max(behaviour);
+        }
+        self
+    }
+
     /// Creates the state of a loan without events.
     pub(super) fn new(contract: &'a Contract) -> Self {
         Self {
@@ -268,15 +277,16 @@ impl<'a> LoanLifecycle<'a> {
     /// Applies an event after all earlier ones.
     pub(super) fn apply(&mut self, event: &Event, behaviours: &EventBehaviours) -> Result<(), LoanStatus> {
         let on = event.takes_effect_on();
-        self.event_behaviour = behaviours.of(event.sequence).max(self.contract.behaviour);
         if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
             return Err(LoanStatus::EventMustNotPrecedeDisbursement);
         }
         if self.concessions.is_negotiated {
             return Err(LoanStatus::LoanClosed);
         }
+        // The days before the event keep the rules under which they were posted.
         self.accrue_late_charges_to(on);
         self.reprice_on_balance(on);
+        self.event_behaviour = behaviours.of(event.sequence).max(self.contract.behaviour);
         self.fix_instalments_before(on);
         self.mark_unpaid_rows(on);
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };

@@ -253,7 +253,7 @@ impl Loans {
     pub fn lifecycle<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
         let state_of = loan.fold(&loan.events, self.today());
         let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
-        LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of }
+        LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of.before_event_under(self.behaviour) }
     }
 
     /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise

@@ -30,6 +30,7 @@ pub mod event;
 pub(crate) mod event_behaviours;
 pub mod fees;
 pub mod findings;
+mod grace;
 pub mod holidays;
 pub mod lifecycle;
 pub mod loans;

@@ -252,10 +252,12 @@ impl LoanLifecycle<'_> {
             // A prepayment whose own day accrues interest has moved the period's start to tomorrow.
             let is_moved =
                 self.contract.behaviour.prorates_moved_periods() && self.current(on) == Some(index);
-            let before = if is_moved { row.interest_settled + row.interest_carried } else { Money::ZERO };
+            let before =
+                if is_moved { row.interest_settled + self.interest_taken_over(index) } else { Money::ZERO };
             return before + self.interest_left_by_previous(index, on);
         }
-        let exact = self.interest_exact(index, until.min(row.due_on), Some(until));
+        let mut exact = self.interest_exact(index, until.min(row.due_on), Some(until));
+        exact.include(self.deferred_interest(index).into());
         exact.round(self.contract) + row.interest_carried
     }
 
@@ -476,6 +478,7 @@ impl LoanLifecycle<'_> {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
+        self.end_interest_deferral(on);
         for (key, refund) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
                 row.paid.interest -= refund;
@@ -522,11 +525,14 @@ impl LoanLifecycle<'_> {
                 let row_accrued =
                     if Some(row_index) == current { current_accrued } else { row.interest_settled };
                 row.interest_settled += row.due.interest - row_accrued;
+                if Some(row_index) != current && self.event_behaviour.keeps_settlement_final() {
+                    row.interest_carried = Money::ZERO;
+                }
                 if is_fixed {
                     row.interest_planned = Money::ZERO;
                     if self.event_behaviour.keeps_past_days_when_drawing() {
-                        // The amount due already includes the interest from before a draw.
-                        row.interest_settled = row.due.interest;
+                        // The amount due already includes carried interest, and that from before a draw.
+                        row.interest_settled = (row.due.interest - row.interest_carried).or_zero();
                     }
                 }
             }
@@ -542,11 +548,14 @@ impl LoanLifecycle<'_> {
     /// Pays interest to date and principal in a separate row, then adjusts the schedule. Any amount left
     /// after the principal is repaid goes to other outstanding amounts.
     fn prepay_principal(&mut self, amount: Money, on: Day, effect: &mut Effect) -> Result<Money, LoanStatus> {
-        let (Some(current), interest) = self.interest_to_date(on) else { return Ok(amount) };
+        let (Some(current), interest) = self.interest_to_date(on) else {
+            // After the last instalment, a charge or a chargeback can still be due in the future.
+            let pays = self.event_behaviour.allocates_whole_advance_payment();
+            return Ok(if pays { self.pay(amount, on, InAdvance::NextInstalments, effect) } else { amount });
+        };
         let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
-        // Interest carried over from an earlier instalment stays with this one.
-        let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
-        let period_accrued = (self.interest_to(current, on) - carried).or_zero();
+        // The interest of earlier periods stays with the instalments.
+        let period_accrued = (self.interest_to(current, on) - self.interest_taken_over(current)).or_zero();
         let interest = if keeps_accrued { interest.min(period_accrued) } else { interest };
         let subsidy = self.subsidy_on(interest, current, on);
         let interest = interest - subsidy;

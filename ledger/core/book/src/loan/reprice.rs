@@ -46,6 +46,8 @@ impl LoanLifecycle<'_> {
         let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
         let first_affected = past.saturating_sub(self.schedule_start().instalments);
         let offset = self.instalments_before_bullet();
+        let current = self.first_due_after(on);
+        let deferred_before = self.planned_with_deferred(current);
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
             if ordinal >= first_affected {
@@ -57,6 +59,7 @@ impl LoanLifecycle<'_> {
         self.add_down_payments(&before, &after);
         self.sort_rows();
         self.assign_spans(self.first_due_after(on))?;
+        self.spread_deferred_interest(current, self.planned_with_deferred(current) - deferred_before);
         self.movements.push((on, -amount));
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
@@ -194,9 +197,12 @@ impl LoanLifecycle<'_> {
     pub(super) fn apply_instalment_fees(&mut self, on: Day) {
         let Some(rule) = self.contract.fees.instalment else { return };
         let rounding = &self.contract.terms.rounding;
+        let keeps_waived = self.event_behaviour.keeps_waived_instalment_fees();
         for row in &mut self.rows {
             if row.kind == RowKind::Instalment && row.due_on > on && row.paid.fees.is_zero() {
                 let fee = rule.of(row.principal_scheduled() + row.due.interest, rounding);
+                let fee_min = row.fee_planned - row.outstanding().fees;
+                let fee = if keeps_waived { fee.max(fee_min) } else { fee };
                 row.due.fees += fee - row.fee_planned;
                 row.fee_planned = fee;
             }
@@ -343,12 +349,13 @@ impl LoanLifecycle<'_> {
         let next = next.filter(|_| final_count > 0 && first <= final_count);
         let mut carried = next.map_or(Money::ZERO, |row| row.interest_carried);
         let mut withheld = Exact::default();
+        let honours_grace = self.event_behaviour.honours_interest_grace();
         let mut owed = BalanceIndex::new(self, as_of);
         for (ordinal, index) in indices.iter().enumerate().skip(first) {
             let mut exact = self.interest_exact_of(*index, ordinal, &owed);
-            exact.include(withheld);
-            let schedule_index = ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments);
-            let is_withheld = schedule_index < usize::from(self.grace_of_instalments().interest);
+            let is_first = honours_grace && ordinal == first.max(final_count);
+            exact.include(if is_first { self.deferred_exact(*index, as_of) } else { withheld });
+            let is_withheld = self.defers_interest(ordinal);
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
             withheld = if is_withheld { exact } else { Exact::default() };
             paid_later -= paid(self, index);
@@ -363,6 +370,10 @@ impl LoanLifecycle<'_> {
             let remaining = total - assigned - paid_later;
             let principal = reprice_row(row, (own_interest, interest), remaining, bills_all);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
+            if honours_grace && is_withheld {
+                // An advance payment has billed part of the deferred interest.
+                withheld = withheld.less(row.due.interest);
+            }
             assigned += principal;
             owed.update(*index, row);
         }
@@ -402,8 +413,7 @@ impl LoanLifecycle<'_> {
     }
 
     fn interest_exact_of(&self, index: usize, ordinal: usize, owed: &BalanceIndex) -> Exact {
-        let schedule_index = ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments);
-        if schedule_index < usize::from(self.grace_of_instalments().interest_free) {
+        if self.is_interest_free(ordinal) {
             return Exact::default();
         }
         let Some(row) = self.rows.get(index) else { return Exact::default() };
@@ -417,7 +427,9 @@ impl LoanLifecycle<'_> {
 
     /// Returns an instalment's exact interest from its first accrual day up to `until`.
     pub(super) fn interest_exact(&self, index: usize, until: Day, as_of: Option<Day>) -> Exact {
-        let Some(row) = self.rows.get(index) else { return Exact::default() };
+        let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else {
+            return Exact::default();
+        };
         let intervals = self.intervals(row.from, until, as_of).into_iter();
         self.interest_over(
             row,

@@ -28,9 +28,20 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment still to be paid as scheduled. One due on that day counts if
     /// it is unpaid.
     fn first_open_on(&self, on: Day) -> usize {
-        let is_past =
-            |row: &Row| row.due_on < on || (row.due_on == on && (row.is_settled() || row.has_waived_debt()));
-        self.instalments().filter(|index| self.rows.get(*index).is_some_and(is_past)).count()
+        let is_past = |(ordinal, row): &(usize, &Row)| {
+            let open = row.outstanding();
+            let is_billed = self.event_behaviour.keeps_closed_periods_closed()
+                && ((open.principal + open.interest).is_zero() || Some(on) < self.billed_before);
+            let is_closed = is_billed || self.is_period_closed(*ordinal, row);
+            row.due_on < on || (row.due_on == on && (row.is_settled() || row.has_waived_debt() || is_closed))
+        };
+        self.instalments().filter_map(|index| self.rows.get(index)).enumerate().filter(is_past).count()
+    }
+
+    /// Returns whether a later schedule has taken over from an instalment, which therefore accrues no more.
+    fn is_period_closed(&self, ordinal: usize, row: &Row) -> bool {
+        self.event_behaviour.keeps_closed_periods_closed()
+            && (row.span.is_none() || ordinal < self.schedule_start().instalments)
     }
 
     /// Moves the instalment due on `from` to `to`. Later instalments follow at whole periods from the new
@@ -53,7 +64,9 @@ impl LoanLifecycle<'_> {
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
         let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
         // Principal that was paid on its due date stays paid on that date, as on an overdue instalment.
-        let is_billed = |row: &Row| row.paid.principal.is_positive() || row.has_waived_debt();
+        let is_billed = |row: &Row| {
+            row.paid.principal.is_positive() || row.has_waived_debt() || self.is_period_closed(first, row)
+        };
         let is_past = from < on || (from == on && row.is_some_and(is_billed));
         if keeps_past {
             if from <= on && row.is_some_and(Row::is_settled) {
@@ -135,9 +148,21 @@ impl LoanLifecycle<'_> {
         if prorates {
             self.prorate_period(first)?;
             self.prorate_fixed_interest(key, days_before);
+            self.pass_on_accrual_start(first);
         }
         self.reprice(first, self.as_of_for_plan());
         Ok(())
+    }
+
+    /// If an instalment is now due on a day that an earlier event has already charged, the next period starts
+    /// after that day.
+    fn pass_on_accrual_start(&mut self, ordinal: usize) {
+        let index = self.instalments().nth(ordinal);
+        let row = index.and_then(|index| self.rows.get_mut(index));
+        if let Some(row) = row.filter(|row| row.from > row.due_on) {
+            let start = core::mem::replace(&mut row.from, row.due_on);
+            self.set_accrual_start(ordinal.saturating_add(1), start);
+        }
     }
 
     /// Scales a row's fixed interest to the new length of its period, so that each day costs what it did.
@@ -368,6 +393,11 @@ impl LoanLifecycle<'_> {
         if self.rows.iter().any(|row| dropped.contains(&row.key) && has_payments(row)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
+        if let Some(last) = indices.get(due_dates.len().saturating_sub(1))
+            && self.event_behaviour.keeps_charges_of_removed_instalments()
+        {
+            self.move_charges(&dropped, *last);
+        }
         self.rows.retain(|row| !dropped.contains(&row.key));
         let mut previous = due_dates.get(indices.len().saturating_sub(1)).copied();
         for due_on in due_dates.iter().skip(indices.len()) {
@@ -437,6 +467,7 @@ impl LoanLifecycle<'_> {
                 Some(_) | None => level_of(row, is_level),
             };
         }
+        self.plan_deferred_interest(first);
         Ok(())
     }
 
@@ -494,17 +525,15 @@ impl LoanLifecycle<'_> {
             Prepayment::ShortenTerm | Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {}
         }
         self.reprice(first, self.as_of_for_plan());
-        let is_empty_instalment =
-            |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && row.level_is_nothing();
+        let in_grace = self.rows_in_grace();
+        let is_removable =
+            |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && !in_grace.contains(&row.key);
+        let is_empty_instalment = |row: &Row| is_removable(row) && row.level_is_nothing();
         for row in self.rows.iter_mut().filter(|row| is_empty_instalment(row)) {
             row.drop_planned_fee();
         }
         self.rows.retain(|row| {
-            row.kind != RowKind::Instalment
-                || row.due_on <= on
-                || row.due != Parts::ZERO
-                || row.paid != Parts::ZERO
-                || !row.credited.is_zero()
+            !is_removable(row) || row.due != Parts::ZERO || row.paid != Parts::ZERO || !row.credited.is_zero()
         });
         Ok(())
     }

@@ -83,6 +83,7 @@ impl LoanLifecycle<'_> {
         if let Some(first_due_on) = due_dates.first() {
             self.remember_period(*first_due_on);
         }
+        self.end_interest_deferral(on);
         let mark = self.highest_mark().max(self.days_in_default(on));
         let accrued_subsidy = self.close_subsidies(on);
         let (arrears, credited) = self.extract_unpaid(on, moved_from.unwrap_or(Day::MIN));

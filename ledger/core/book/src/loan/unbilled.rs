@@ -248,7 +248,12 @@ impl LoanLifecycle<'_> {
             let first = if is_withheld { schedule_start } else { current };
             let first_accruing = schedule_start.saturating_add(usize::from(grace.interest_free));
             let accruing = instalments().take(current.saturating_add(1)).skip(first.max(first_accruing));
-            accruing.for_each(|row| self.add_accruing_balances(row, as_of, &mut unbilled));
+            for row in accruing {
+                self.add_accruing_balances(row, as_of, &mut unbilled);
+                if row.due_on <= as_of && self.posting_behaviour.honours_interest_grace() {
+                    unbilled.recognised_early += row.due.interest - row.interest_settled;
+                }
+            }
         }
         let current = instalments().find(|row| row.due_on > as_of).map(|row| row.key);
         for row in self.rows.iter().filter(|row| row.due_on > as_of) {

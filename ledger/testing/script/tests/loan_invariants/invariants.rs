@@ -2,6 +2,8 @@
 //! step. None of them calls the code that calculates a loan.
 
 use super::advance::settlement_saving;
+use super::fees::current_instalment_fee;
+use super::grace::{free_until, may_be_deferred, may_be_free, may_bill_past_days};
 use super::scenario::{Observation, Operation};
 use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::control::Role;
@@ -64,7 +66,7 @@ impl Transition<'_> {
     }
 
     /// Returns whether a day-end repriced days that were already closed.
-    fn reprices_past(&self) -> bool {
+    pub(crate) fn reprices_past(&self) -> bool {
         let is_new = |event: &&Event| self.before.loan.events.iter().all(|known| known.id != event.id);
         let mut new = self.after.loan.events.iter().filter(is_new);
         new.any(|event| {
@@ -96,7 +98,7 @@ fn interest(view: &LoanView, amount: Money, days: i32) -> i128 {
     amount.get() * i128::from(days) * i128::from(numerator) / (i128::from(denominator) * 100 * year)
 }
 
-fn bank_share(product: &Product, amount: Money) -> i128 {
+pub(crate) fn bank_share(product: &Product, amount: Money) -> i128 {
     let of = |share: Percent| {
         amount.get() * i128::from(share.numerator()) / (i128::from(share.denominator()) * 100)
     };
@@ -136,9 +138,8 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
     );
     require!(portfolio.open.principal == owed.principal, "the portfolio has {:?}", portfolio.open);
     require!(ledger[Role::PenaltyReceivable] == owed.penalties, "penalties: {owed:?}, {ledger:?}");
-    if step.product.fees.instalment.is_none() {
-        require!(ledger[Role::FeeReceivable] == owed.fees, "fees: {owed:?}, {ledger:?}");
-    }
+    let fees = owed.fees - current_instalment_fee(view);
+    require!(ledger[Role::FeeReceivable] == fees, "fees: {owed:?}, {ledger:?}");
     // The ledger accrues the subsidy too, and accrues nothing in non-accrual.
     if step.product.subsidy.is_none() && !view.standing.is_non_accrual {
         let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
@@ -149,7 +150,8 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
         // A bullet loan's interest may still be fixed, and a settlement ends the interest on what it repaid.
         let is_settled = step.was_settled || view.outstanding.principal.is_zero();
         let may_save_less = is_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
-        let saving_min = if may_save_less { 0 } else { saving };
+        let is_free = free_until(step.after) > Some(view.as_of);
+        let saving_min = if may_save_less || is_free { 0 } else { saving };
         let is_equal = (saving_min - tolerance..=saving + tolerance).contains(&(booked - shown));
         require!(is_equal, "interest: shown {shown}, ledger {booked}, saved by advance payments {saving}");
     }
@@ -197,7 +199,9 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     if step.is_flat() || before.given_up.is_some() {
         return Ok(());
     }
-    let change = (after.payoff - after.overpaid - before.payoff + before.overpaid).get();
+    // Fees have their own invariants.
+    let debt = |view: &LoanView| view.payoff - view.overpaid - view.owed_today.fees - view.paid.fees;
+    let change = (debt(after) - debt(before)).get();
     // A documented limitation: once a bullet loan accrues daily, a settlement follows the actual principal.
     let is_prepaid_bullet =
         step.product.terms.amortisation == Some(Amortisation::Bullet) && is_paid_ahead(before);
@@ -220,12 +224,15 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
         let days = before.as_of.days_until(after.as_of);
         // No product charges more than 1.5 times the rate, and a month has at least 28 days.
         // The day-end may have repriced the loan.
-        let at_both_rates = |amount| [before, after].map(|view| interest(view, amount, days)).into_iter();
-        let cost_max = at_both_rates(before.outstanding.principal).max().unwrap() * 17 / 10;
+        let at_both_rates =
+            |amount, days| [before, after].map(|view| interest(view, amount, days)).into_iter();
+        let cost_max = at_both_rates(before.outstanding.principal, days).max().unwrap() * 17 / 10;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
         let in_time = in_time.map(|row| row.outstanding().principal - row.credited_open()).sum();
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
-        let cost_min = at_both_rates(in_time).min().unwrap() * borrower_percent / 100;
+        let charged_days =
+            free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
+        let cost_min = at_both_rates(in_time, charged_days).min().unwrap() * borrower_percent / 100;
         let tolerance = ROUNDING * i128::from(days) + step.settlement_day_interest();
         let is_within = (cost_min - tolerance..=cost_max + tolerance).contains(&cost);
         require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
@@ -253,17 +260,27 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
     };
     let mut balance: Money = rows().map(Row::principal_scheduled).sum();
     let mut balance_min: Money = rows().map(accruing).sum();
+    // The bounds of an instalment that defers its interest pass to the next one.
+    let (mut charged_min, mut charged_max) = (0, 0);
     for row in rows() {
         let days = row.from.max(view.as_of).days_until(row.due_on);
-        let (expected, charged) = (interest(view, balance, days), row.due.interest.get());
+        let charged = row.due.interest.get();
         // Months have 28 to 31 days, and a holiday moves a due date without changing a whole period.
         let slack = if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING;
-        let is_enough = charged >= interest(view, balance_min, days) * 90 / 100 - slack;
+        if !may_be_free(step.after, row) {
+            charged_min += interest(view, balance_min, days) * 90 / 100 - slack;
+        }
+        charged_max += interest(view, balance, days) * 110 / 100 + slack;
         // A waiver whose own day accrues leaves the interest up to today in an instalment that starts tomorrow.
         let starts_tomorrow = view.as_of.plus_days(1) == Some(row.from);
         let earlier_days = if starts_tomorrow { row.interest_settled.or_zero().get() } else { 0 };
-        let is_not_more = row.from <= view.as_of || charged - earlier_days <= expected * 110 / 100 + slack;
-        require!(is_enough && is_not_more, "{}: {charged} for {days} days, not about {expected}", row.due_on);
+        let is_deferred = charged == 0 && may_be_deferred(step.after, row);
+        if !is_deferred || rows().next_back() == Some(row) {
+            let is_started = row.from <= view.as_of || may_bill_past_days(step.after, row);
+            let is_within = charged >= charged_min && (is_started || charged - earlier_days <= charged_max);
+            require!(is_within, "{}: {charged}, not {charged_min} to {charged_max}", row.due_on);
+            (charged_min, charged_max) = (0, 0);
+        }
         balance -= row.principal_scheduled();
         balance_min -= accruing(row);
     }
@@ -278,7 +295,12 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let released = (suspense(after) - suspense(before)).get();
     // A rescheduling can allocate more of an advance payment to interest, which is then paid.
     let newly_paid = (after.view.paid.interest - before.view.paid.interest).or_zero().get();
-    let gain = income(after) - income(before) - newly_paid;
+    // An instalment that is moved to today bills its subsidy, which the borrower does not owe.
+    let is_moved_to_today =
+        step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);
+    let subsidy = after.ledger[Role::SubsidyReceivable] - before.ledger[Role::SubsidyReceivable];
+    let newly_billed = if is_moved_to_today { subsidy.or_zero().get() } else { 0 };
+    let gain = income(after) - income(before) - newly_paid - newly_billed;
     if step.is_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
         // Only billed interest is in suspense. A settlement pays it partly with the interest that it refunds
         // on future instalments, so the total paid is no measure of it.

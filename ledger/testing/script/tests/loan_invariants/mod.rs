@@ -2,13 +2,18 @@
 //! kinds from each state. A failure is shrunk and printed as a golden script.
 //!
 //! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
-//! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules, and
-//! seeds from 2,000,000 also long deferrals and weekly loans.
+//! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules,
+//! seeds from 2,000,000 also long deferrals and weekly loans, and seeds from 3,000,000 also grace periods,
+//! instalment fees, late fees and more events on due dates.
 //! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod advance;
 #[macro_use]
 mod invariants;
+// These modules use the macro above.
+mod export;
+mod fees;
+mod grace;
 mod metamorphic;
 mod pricing;
 mod scenario;
@@ -18,6 +23,7 @@ use fen_book::Behaviour;
 use fen_book::loan::event::EventKind;
 use fen_book::loan::pricing::Repricing;
 use fen_book::loan::status::LoanStatus;
+use fen_json::loan_reply::LoanResponse;
 use fen_terms::{Percent, Rate};
 use invariants::{INVARIANTS, Transition, everything_is_recoverable};
 use pricing::{PRICING_INVARIANTS, preview_matches, quote_matches, repricing_arrives};
@@ -68,6 +74,11 @@ impl CheckedLoan {
     fn step(&mut self, step: &Step) {
         if let Kind::Wait(days) = step.kind {
             self.wait(days);
+        } else if step.kind == Kind::WaitUntilDue {
+            let today = self.scenario.today;
+            let next =
+                self.state.view.rows.iter().map(|row| today.days_until(row.due_on)).find(|days| *days > 0);
+            self.wait(next.unwrap_or(1).min(100).into());
         } else if step.kind == Kind::Reprice {
             self.announce(&mut Rng(step.seed));
         } else if let Some(operation) = step.operation(&self.scenario, &self.state.view) {
@@ -106,13 +117,13 @@ impl CheckedLoan {
     fn submit(&mut self, operation: &Operation) -> LoanStatus {
         let status = self.scenario.submit(operation);
         if status == LoanStatus::Created {
-            self.check(Some(operation));
             if operation.op == "disburse" {
                 self.latest_draw_on = self.latest_draw_on.max(operation.on);
             }
             // A payment that is backdated before a draw can settle the loan without any view showing it.
             self.was_settled |=
                 matches!(operation.op, "repay" | "prepay") && operation.on < self.latest_draw_on;
+            self.check(Some(operation));
             self.latest_event_on = self.latest_event_on.max(operation.on);
         }
         if let Some(preview) = self.scenario.preview.take() {
@@ -139,10 +150,13 @@ impl CheckedLoan {
             eprintln!("{}\n{after}", self.scenario.script.lines().last().unwrap_or_default());
         }
         let checks = INVARIANTS.iter().chain(&PRICING_INVARIANTS);
+        let checks = checks.chain(&grace::GRACE_INVARIANTS).chain(&fees::FEE_INVARIANTS);
         let results: Vec<_> = checks.map(|(name, check)| (*name, check(&transition))).collect();
         for (invariant, result) in results {
             self.record(invariant, result);
         }
+        let exported = LoanResponse::of(&self.scenario.book, LOAN).unwrap();
+        self.record("L1", export::export_agrees(&exported, &after, &self.scenario.product));
         let book = &self.scenario.book;
         let errors = book.loans().audit(book.accounts());
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
@@ -179,6 +193,7 @@ fn run(setup: &Setup, steps: &[Step], (first, then): Versions) -> Vec<Violation>
     match CheckedLoan::disburse(setup, first) {
         Ok(mut loan) => {
             loan.scenario.book.behave(then);
+            loan.state = loan.scenario.observe().unwrap();
             for step in steps {
                 loan.step(step);
             }
@@ -223,7 +238,7 @@ fn random_failure(seed: u64) -> Option<String> {
 
 #[test]
 fn invariants_hold_after_random_events() {
-    let seeds = seed_range("FEN_LOAN_SEEDS", "1999970..2000070");
+    let seeds = seed_range("FEN_LOAN_SEEDS", "2999980..3000080");
     let mut failures = 0;
     for seed in seeds.clone() {
         // A long search prints each failure at once, and continues after a panic.
@@ -243,7 +258,8 @@ fn invariants_hold_for_regression_seeds() {
         141, 217, 233, 358, 1029, 1197, 1841, 2367, 2514, 2548, 2710, 2800, 3300, 3677, 5821, 6027, 7400,
         8364, 9614, 11_004, 12_530, 12_566, 12_660, 13_614, 14_972, 15_393, 22_906, 27_064, 29_819, 33_317,
         33_596, 33_824, 30_862, 107_349, 107_540, 1_000_080, 1_000_407, 1_000_643, 1_001_748, 1_003_434,
-        1_004_696, 2_001_414, 2_001_802, 2_002_079,
+        1_004_696, 2_001_414, 2_001_802, 2_002_079, 2_003_564, 2_003_818, 2_004_710, 2_006_989, 2_012_863,
+        2_023_092, 2_024_766, 2_025_303, 3_000_771, 3_000_780,
     ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
     }

@@ -1,6 +1,7 @@
 //! Invariants of waivers, settlements, sale prices, amortised fees, repricing, quotes and previews.
 
 use super::advance::rates;
+use super::fees::{current_instalment_fee, future_instalment_fees};
 use super::invariants::{Check, Invariant, ROUNDING, Transition, income, is_paid_ahead};
 use super::scenario::Observation;
 use fen_book::loan::control::Role;
@@ -50,7 +51,9 @@ fn waiver_lowers_the_debt_by_its_amount(step: &Transition<'_>) -> Check {
     if step.is_today(&["waive_debt"]) {
         require!(waived(after) - waived(before) == amount(step), "{} is waived in all", waived(after));
         // The payoff amount is never negative.
-        let lowered = (before.payoff - after.payoff).get();
+        // An advance payment may now cover more instalments, with their fees.
+        let [was, is] = [before, after].map(|view| view.payoff - view.owed_today.fees - view.paid.fees);
+        let lowered = (was - is).get();
         let is_equal = (lowered - amount(step)).abs() <= ROUNDING + step.settlement_day_interest();
         require!(is_equal || after.payoff.is_zero(), "the settlement amount fell by {lowered}");
     }
@@ -98,7 +101,7 @@ fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
             && !step.was_settled
         {
             // Advance payments in the current period can only have lowered the payoff amount.
-            let excess = gain.get() - (price - before.payoff.get());
+            let excess = gain.get() - (price - (before.payoff - current_instalment_fee(before)).get());
             require!(excess <= ROUNDING + step.settlement_day_interest(), "the gain is {excess} too high");
         }
     }
@@ -120,6 +123,7 @@ fn fee_is_earned_once(step: &Transition<'_>) -> Check {
     );
     if is_asset {
         let charged: Money = view.rows.iter().map(|row| row.due.fees).sum();
+        let charged = charged - future_instalment_fees(view).sum::<Money>();
         require!(unearned - ledger[Role::FeeIncome] == charged, "{charged:?} was charged: {ledger:?}");
     }
     if step.is_today(&["reschedule", "write_off"])

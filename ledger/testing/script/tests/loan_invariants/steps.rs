@@ -59,6 +59,13 @@ pub(crate) enum Kind {
     Reprice,
     /// A moved due date or a new schedule that starts up to three years later.
     DeferFar,
+    /// Closes the days before the next due date.
+    WaitUntilDue,
+    /// Moves the next due date to the event's date.
+    MoveToToday,
+    /// A fee or penalty that is due up to half a year later.
+    ChargeLater,
+    WaiveFee,
 }
 
 /// All kinds of events, and one day-end.
@@ -105,6 +112,9 @@ pub(crate) const FIRST_EXTENDED_SEED: u64 = 1_000_000;
 /// The first seed that also uses long deferrals, and weekly loans across a long holiday.
 const FIRST_LONG_TERM_SEED: u64 = 2_000_000;
 
+/// The first seed that also uses grace on interest, instalment fees, late fees and more events on due dates.
+const FIRST_GRACE_SEED: u64 = 3_000_000;
+
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let rng = &mut Rng(seed);
@@ -136,7 +146,37 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
             make_weekly_across_holiday(&mut setup, rng);
         }
     }
+    if seed >= FIRST_GRACE_SEED {
+        add_grace_and_fees(&mut setup, rng);
+        for step in &mut steps {
+            let rare = [
+                (matches!(step.kind, Kind::Wait(_)), Kind::WaitUntilDue),
+                (step.kind == Kind::MoveDueDate, Kind::MoveToToday),
+                (step.kind == Kind::Charge, Kind::ChargeLater),
+                (step.kind == Kind::Waive, Kind::WaiveFee),
+            ];
+            let replacement = rare.into_iter().find(|(applies, _)| *applies && rng.one_in(4));
+            step.kind = replacement.map_or(step.kind, |(_, kind)| kind);
+        }
+    }
     (setup, steps)
+}
+
+fn add_grace_and_fees(setup: &mut Setup, rng: &mut Rng) {
+    let has_instalments = !setup.example.ends_with("receivable");
+    for key in ["grace.principal", "grace.interest", "grace.interest_free"] {
+        if has_instalments && rng.one_in(6) {
+            setup.overrides.push((key, rng.between(1, 3).to_string()));
+        }
+    }
+    if rng.one_in(6) {
+        let fee = rng.choose(&[("fees.instalment.amount", "700"), ("fees.instalment.percent", "0.5")]);
+        setup.overrides.extend(options(&[fee]));
+    }
+    if rng.one_in(6) {
+        let fee = rng.choose(&[("fees.late.amount", "2000"), ("fees.late.percent", "2")]);
+        setup.overrides.extend(options(&[fee, ("fees.late.after_days", rng.choose(&["1", "10"]))]));
+    }
 }
 
 /// Makes a loan weekly, with nine days off in its first weeks, like the Spring Festival.
@@ -188,9 +228,9 @@ impl Step {
             view.rows.iter().filter(|row| row.due_on <= on).map(|row| row.outstanding().total().get()).sum();
         let (payoff, percent) = (view.payoff.get(), i128::from(rng.between(5, 70)));
         let later = |rng: &mut Rng| on.plus_days(rng.between(1, 70)).unwrap().to_string();
-        let penalty = || vec![("kind", "penalty".to_owned())];
+        let kind = |kind| options(&[("kind", kind)]);
         let (op, amount, options): (_, _, Options) = match self.kind {
-            Kind::Wait(_) | Kind::Reprice => return None,
+            Kind::Wait(_) | Kind::WaitUntilDue | Kind::Reprice => return None,
             Kind::RepayDue => ("repay", Some(due), vec![]),
             Kind::RepayPart => ("repay", Some(due * percent / 100), vec![]),
             Kind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),
@@ -200,7 +240,9 @@ impl Step {
             Kind::Charge => {
                 ("charge", Some(percent * 100), vec![("kind", rng.choose(&["fee", "penalty"]).into())])
             }
-            Kind::Waive => ("waive", Some(view.outstanding.penalties.get() * percent / 100), penalty()),
+            Kind::ChargeLater => ("charge", Some(percent * 100), later_charge(on, rng)?),
+            Kind::Waive => ("waive", Some(view.outstanding.penalties.get() * percent / 100), kind("penalty")),
+            Kind::WaiveFee => ("waive", Some(view.outstanding.fees.get() * percent / 100), kind("fee")),
             Kind::Chargeback => ("chargeback", Some(view.paid.total().get() * percent / 100), vec![]),
             Kind::Reverse if scenario.events < 2 => return None,
             Kind::Reverse => {
@@ -211,6 +253,7 @@ impl Step {
                 ("reschedule", None, vec![("periods", rng.choose(&[4, 7, 9, 14, 40]).to_string())])
             }
             Kind::MoveDueDate => ("reschedule", None, moved_due_date(view, on, (-10, 60), rng)?),
+            Kind::MoveToToday => ("reschedule", None, moved_to(view, on)?),
             Kind::DeferFar if rng.one_in(2) => {
                 ("reschedule", None, moved_due_date(view, on, (60, 1_100), rng)?)
             }
@@ -250,6 +293,17 @@ fn moved_due_date(view: &LoanView, on: Day, (low, high): (i64, i64), rng: &mut R
     let from = open.map(|row| row.due_on).nth(usize::from(rng.one_in(3)))?;
     let to = from.max(on).plus_days(rng.between(low, high))?;
     Some(vec![("from", from.to_string()), ("to", to.to_string())])
+}
+
+/// Moves the first instalment that is due after a day to that day.
+fn moved_to(view: &LoanView, on: Day) -> Option<Options> {
+    let next = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > on)?;
+    Some(vec![("from", next.due_on.to_string()), ("to", on.to_string())])
+}
+
+fn later_charge(on: Day, rng: &mut Rng) -> Option<Options> {
+    let due_on = on.plus_days(rng.between(1, 180))?.to_string();
+    Some(options(&[("kind", rng.choose(&["fee", "penalty"])), ("due_on", &due_on)]))
 }
 
 /// Returns a waiver of all or part of an amount.

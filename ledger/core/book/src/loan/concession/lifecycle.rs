@@ -74,8 +74,7 @@ impl LoanLifecycle<'_> {
         }
         let is_day_charged = self.contract.settlement_day == SettlementDay::BearsInterest;
         let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
-        let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
-        let accrued = (self.interest_to(current, on) - carried).or_zero();
+        let accrued = (self.interest_to(current, on) - self.interest_taken_over(current)).or_zero();
         self.close_accrued_days(current, counts_from, accrued);
         self.movements.push((counts_from, amount));
         let mut row = Row::new(self.next_key(), RowKind::Prepayment, on, on);

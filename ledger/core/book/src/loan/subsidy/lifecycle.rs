@@ -23,9 +23,13 @@ impl LoanLifecycle<'_> {
             }
             None => part_of(row.due.interest, &latest),
         };
-        let planned: Vec<Money> = self.rows.iter().map(planned).collect();
+        let mut planned: Vec<(usize, Money)> = self.rows.iter().map(planned).enumerate().collect();
+        planned.sort_by_key(|(index, _)| {
+            self.rows.get(*index).map(|row| (row.due_on, !self.has_prior_claim(row)))
+        });
         let mut remaining_cap = self.contract.subsidy_room;
-        for (row, planned) in self.rows.iter_mut().zip(planned) {
+        for (index, planned) in planned {
+            let Some(row) = self.rows.get_mut(index) else { continue };
             if row.kind != RowKind::Prepayment {
                 let unpaid_interest =
                     row.due.interest - row.paid.interest - row.waived.interest - row.written_off.interest;
@@ -35,15 +39,19 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns whether some of a row's days are subsidised at another rate than the latest.
-    fn has_earlier_rate(&self, row: &Row) -> bool {
-        let from = self.first_day_of(row);
-        self.subsidises_by_day && !self.is_interest_fixed() && self.rates.iter().any(|(on, _)| *on > from)
+    /// Returns whether a row uses the cap before the instalment that it is due with. Arrears do, because their
+    /// days came first.
+    fn has_prior_claim(&self, row: &Row) -> bool {
+        row.kind == RowKind::Arrears && self.fixed_subsidies.contains_key(&row.key)
     }
 
-    /// Returns the first day whose interest a row bills.
-    fn first_day_of(&self, row: &Row) -> Day {
-        self.accrued_since.get(&row.key).copied().unwrap_or(row.from)
+    /// Returns whether some of a row's days are subsidised at another rate than the latest.
+    fn has_earlier_rate(&self, row: &Row) -> bool {
+        if !self.subsidises_by_day || self.is_interest_fixed() {
+            return false;
+        }
+        let from = self.first_day_of(row);
+        self.rates.iter().any(|(on, _)| *on > from)
     }
 
     /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate.
@@ -103,7 +111,9 @@ impl LoanLifecycle<'_> {
             }
             None => subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days()),
         };
-        let used: Money = self.rows.iter().take(rows_before).map(|row| row.subsidised).sum();
+        let is_earlier = |(index, row): &(usize, &Row)| *index < rows_before || self.has_prior_claim(row);
+        let used: Money =
+            self.rows.iter().enumerate().filter(is_earlier).map(|(_, row)| row.subsidised).sum();
         part_of(interest, &fraction).min(self.contract.subsidy_room - used).or_zero()
     }
 }

@@ -286,6 +286,12 @@ impl Planner<'_> {
             return Err(reversal_status(Status::LoanNotWrittenOff));
         }
         let product = self.loans.product_of(&loan);
+        if self.loans.behaviour.restores_subsidy_on_reversal()
+            && loan.contract.behaviour.recalculates_subsidy_on_reschedule()
+        {
+            loan.contract.subsidy_room =
+                self.loans.subsidy_room(&loan, product, today).map_err(reversal_status)?;
+        }
         let evaluation =
             self.loans.evaluate_within_cap(&mut loan, product, today).map_err(reversal_status)?;
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));

@@ -1,0 +1,174 @@
+//! Grace on interest: initial periods that are free of interest, and those whose interest is deferred to the
+//! first instalment after them.
+//!
+//! Deferred interest accrues like any other, and only its billing waits. It is not stored: it is the interest
+//! of the earlier periods less what their rows billed. An event that replaces the schedule or settles the loan
+//! ends the deferral, and moves that interest into the current instalment.
+
+use super::accrual::{self, Exact};
+use super::lifecycle::LoanLifecycle;
+use super::money::Money;
+use super::rational::{exact, ratio};
+use super::row::{Level, Row};
+use fen_terms::Day;
+
+impl LoanLifecycle<'_> {
+    /// Returns the position of an instalment within its schedule, given its position among all instalments.
+    fn place_in_schedule(&self, ordinal: usize) -> usize {
+        ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments)
+    }
+
+    /// Returns the position among the instalments of the row with this index.
+    fn ordinal_of(&self, index: usize) -> usize {
+        self.instalments().take_while(|earlier| *earlier < index).count()
+    }
+
+    /// Returns whether the period of an instalment is free of interest.
+    pub(super) fn is_interest_free(&self, ordinal: usize) -> bool {
+        self.place_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest_free)
+    }
+
+    /// Returns whether a later instalment bills the interest of this one.
+    pub(super) fn defers_interest(&self, ordinal: usize) -> bool {
+        self.place_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest)
+            && !(self.event_behaviour.honours_interest_grace()
+                && self.instalments().nth(ordinal.saturating_add(1)).is_none())
+    }
+
+    /// Returns whether the row with this index accrues nothing between its due dates.
+    pub(super) fn accrues_nothing(&self, index: usize) -> bool {
+        self.terms.grace.interest_free > 0
+            && self.event_behaviour.honours_interest_grace()
+            && self.is_interest_free(self.ordinal_of(index))
+    }
+
+    /// Returns the indices of the earlier rows whose interest is still deferred when an instalment starts.
+    fn rows_deferred_to(&self, index: usize) -> Vec<usize> {
+        let grace = usize::from(self.grace_of_instalments().interest);
+        if grace == 0 || !self.event_behaviour.honours_interest_grace() {
+            return Vec::new();
+        }
+        let ordinal = self.ordinal_of(index);
+        let place = self.place_in_schedule(ordinal);
+        let count = if place <= grace { place } else { 0 };
+        self.instalments().skip(ordinal.saturating_sub(count)).take(count).collect()
+    }
+
+    /// Returns the exact interest that earlier periods have deferred to the instalment with this index.
+    pub(super) fn deferred_exact(&self, index: usize, as_of: Option<Day>) -> Exact {
+        let mut deferred = Exact::default();
+        for earlier in self.rows_deferred_to(index) {
+            let Some(row) = self.rows.get(earlier) else { continue };
+            deferred.include(self.interest_exact(earlier, row.due_on, as_of));
+            deferred = deferred.less(row.due.interest);
+        }
+        deferred
+    }
+
+    /// Returns the same interest, rounded.
+    pub(super) fn deferred_interest(&self, index: usize) -> Money {
+        self.deferred_exact(index, self.as_of_for_plan()).round(self.contract)
+    }
+
+    /// Returns the interest of earlier periods that an instalment has taken over, whether deferred or carried.
+    pub(super) fn interest_taken_over(&self, index: usize) -> Money {
+        self.rows.get(index).map_or(Money::ZERO, |row| row.interest_carried) + self.deferred_interest(index)
+    }
+
+    /// Returns the first day whose interest a row bills, including deferred interest.
+    pub(super) fn first_day_of(&self, row: &Row) -> Day {
+        let index = self.rows.iter().position(|other| other.key == row.key).filter(|_| row.span.is_some());
+        let deferred = index.map(|index| self.rows_deferred_to(index)).unwrap_or_default();
+        let first = deferred.into_iter().find(|index| !self.accrues_nothing(*index));
+        let first = first.and_then(|index| self.rows.get(index)).unwrap_or(row);
+        self.accrued_since.get(&first.key).copied().unwrap_or(first.from)
+    }
+
+    /// Ends the deferral of interest. The current instalment takes over what was deferred, and the earlier
+    /// ones are closed as billed.
+    pub(super) fn end_interest_deferral(&mut self, on: Day) {
+        if self.grace_of_instalments().interest == 0 || !self.event_behaviour.honours_interest_grace() {
+            return;
+        }
+        if let Some(index) = self.current(on) {
+            let deferred = self.deferred_interest(index);
+            let since = self.rows.get(index).map(|row| (row.key, self.first_day_of(row)));
+            self.accrued_since.extend(since.filter(|_| deferred.is_positive()));
+            if let Some(row) = self.rows.get_mut(index) {
+                row.interest_settled += deferred;
+            }
+        }
+        let affected = usize::from(self.terms.grace.interest).saturating_add(1);
+        let indices: Vec<usize> =
+            self.instalments().skip(self.schedule_start().instalments).take(affected).collect();
+        for index in indices {
+            if let Some(row) = self.rows.get_mut(index).filter(|row| row.due_on <= on) {
+                row.span = None;
+            }
+        }
+        self.terms.grace.interest = 0;
+        self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
+        self.reprice_on_balance(on);
+    }
+
+    /// Returns the index of the instalment that bills the deferred interest, unless it precedes instalment
+    /// `first`.
+    pub(super) fn billing_row(&self, first: usize) -> Option<usize> {
+        let grace = usize::from(self.grace_of_instalments().interest);
+        let ordinal = self.schedule_start().instalments.saturating_add(grace);
+        let is_pending = grace > 0 && first <= ordinal && self.event_behaviour.honours_interest_grace();
+        is_pending.then(|| self.instalments().nth(ordinal)).flatten()
+    }
+
+    /// Returns the planned interest of the instalment that bills the deferred interest.
+    pub(super) fn planned_with_deferred(&self, first: usize) -> Money {
+        let row = self.billing_row(first).and_then(|index| self.rows.get(index));
+        row.map_or(Money::ZERO, |row| row.interest_planned)
+    }
+
+    /// A plan puts deferred interest into the instalment that bills it. If the interest is fixed, this moves an
+    /// amount of it to the periods from `first` in which it accrues, in proportion to their days.
+    pub(super) fn spread_deferred_interest(&mut self, first: usize, amount: Money) {
+        let Some(billing) = self.billing_row(first).filter(|_| self.is_interest_fixed()) else { return };
+        let days_of = |index: usize| self.rows.get(index).map(|row| (index, row.planned_days()));
+        let accruing = self.instalments().skip(first).filter(|index| *index <= billing);
+        let days: Vec<(usize, u64)> =
+            accruing.filter(|index| !self.accrues_nothing(*index)).filter_map(days_of).collect();
+        let total = days.iter().fold(0_u64, |sum, (_, days)| sum.saturating_add(*days));
+        let mut moved = Money::ZERO;
+        for (index, days) in days.into_iter().filter(|(index, _)| *index < billing) {
+            let part = accrual::round(self.contract, &(exact(amount.or_zero()) * ratio(days, total)));
+            let part = part.min(amount - moved).or_zero();
+            if let Some(row) = self.rows.get_mut(index) {
+                row.interest_planned += part;
+                moved += part;
+            }
+        }
+        if let Some(row) = self.rows.get_mut(billing) {
+            row.interest_planned -= moved;
+        }
+    }
+
+    /// Completes a new plan for the instalments from `first`, which knows nothing of the interest that earlier
+    /// periods deferred. That interest is due on top of a level instalment.
+    pub(super) fn plan_deferred_interest(&mut self, first: usize) {
+        let Some((billing, start)) = self.billing_row(first).zip(self.instalments().nth(first)) else {
+            return;
+        };
+        self.spread_deferred_interest(first, self.planned_with_deferred(first));
+        let deferred = self.deferred_interest(start);
+        if let Some(Level::Total(total)) = self.rows.get_mut(billing).map(|row| &mut row.level) {
+            *total += deferred;
+        }
+    }
+
+    /// Returns the keys of the instalments that must stay even if nothing is due on them, because the grace
+    /// counts instalments.
+    pub(super) fn rows_in_grace(&self) -> Vec<u32> {
+        let grace = self.grace_of_instalments();
+        let count = usize::from(grace.interest.max(grace.interest_free));
+        let count = if self.event_behaviour.honours_interest_grace() { count } else { 0 };
+        let indices = self.instalments().skip(self.schedule_start().instalments).take(count);
+        indices.filter_map(|index| self.rows.get(index)).map(|row| row.key).collect()
+    }
+}
