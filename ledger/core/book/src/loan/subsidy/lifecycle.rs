@@ -2,9 +2,10 @@
 
 use super::Subsidy;
 use crate::loan::contract::SettlementDay;
+use crate::loan::conversion::from_terms;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
-use crate::loan::rational::{integer, ratio};
+use crate::loan::rational::{exact, integer, ratio, round_down};
 use crate::loan::row::{Row, RowKind};
 use fen_terms::Day;
 use num_rational::BigRational;
@@ -54,14 +55,20 @@ impl LoanLifecycle<'_> {
         self.rates.iter().any(|(on, _)| *on > from)
     }
 
-    /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate.
+    /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate and
+    /// scheduled principal.
     fn fraction_by_day(&self, subsidy: &Subsidy, from: Day, to: Day) -> BigRational {
         let year_days = self.contract.terms.day_count.year_days();
         let (mut subsidised, mut total) = (BigRational::zero(), BigRational::zero());
         for (from, to) in self.intervals(from, to, None) {
             let rate = self.rate_on(from);
-            let weight =
-                ratio(rate.percent.numerator(), rate.percent.denominator()) * integer(from.days_until(to));
+            let drawn = self.draws.iter().filter(|draw| draw.on <= from).map(|draw| from_terms(draw.amount));
+            let repaid = self.rows.iter().filter(|row| row.due_on <= from).map(Row::principal_scheduled);
+            // At least one minor unit, so that the rates decide if nothing is scheduled.
+            let principal = (drawn.sum::<Money>() - repaid.sum::<Money>()).max(Money::new(1));
+            let weight = ratio(rate.percent.numerator(), rate.percent.denominator())
+                * integer(from.days_until(to))
+                * exact(principal);
             subsidised += &weight * subsidy.fraction(rate, year_days);
             total += weight;
         }
@@ -119,5 +126,5 @@ impl LoanLifecycle<'_> {
 }
 
 fn part_of(interest: Money, fraction: &BigRational) -> Money {
-    crate::loan::rational::round_down(&(crate::loan::rational::exact(interest.or_zero()) * fraction))
+    round_down(&(exact(interest.or_zero()) * fraction))
 }
