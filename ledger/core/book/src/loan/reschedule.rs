@@ -336,6 +336,13 @@ impl LoanLifecycle<'_> {
         let due_on = due_on.ok_or(LoanStatus::PeriodsMustExceedPast)?;
         let indices: Vec<usize> = self.instalments().skip(self.schedule_start().instalments).collect();
         let first_draw = self.schedule_start().draws;
+        let first = self.instalments().count().saturating_sub(1);
+        let old_due_on = self.due_dates().last().copied().unwrap_or(due_on);
+        if (old_due_on == on) != (due_on == on)
+            && self.event_behaviour.keeps_past_days_when_moving_due_dates()
+        {
+            self.keep_cost_of_past_days(first, on);
+        }
         let last = indices.last().and_then(|index| self.rows.get_mut(*index));
         let last = last.ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
         if last.due_on < on || due_on < on {
@@ -347,7 +354,6 @@ impl LoanLifecycle<'_> {
             last.principal_scheduled() > drawn && self.event_behaviour.charges_new_term_on_all_principal();
         let is_original_schedule = indices.len() == 1 && last.from == start_date && !has_earlier_principal;
         let is_prepaid = self.rows.iter().any(|row| row.kind == RowKind::Prepayment);
-        let first = self.instalments().count().saturating_sub(1);
         if is_original_schedule && !is_prepaid {
             self.sort_rows();
             self.assign_spans(first)?;

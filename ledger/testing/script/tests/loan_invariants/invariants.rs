@@ -5,6 +5,7 @@ use super::advance::settlement_saving;
 use super::fees::current_instalment_fee;
 use super::grace::{free_until, may_be_deferred, may_be_free, may_bill_past_days};
 use super::scenario::{Observation, Operation};
+use fen_book::Behaviour;
 use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::control::Role;
 use fen_book::loan::event::{Event, EventKind};
@@ -81,11 +82,15 @@ impl Transition<'_> {
     /// Returns an upper bound on the interest that a settlement charges for the settlement day itself.
     pub(crate) fn settlement_day_interest(&self) -> i128 {
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
+        // A documented limitation: deferred flat interest of an older loan accrues in the period that bills it.
+        let contract = &self.after.loan.contract;
+        let is_older_flat = self.is_flat() && contract.behaviour < Behaviour::SIXTH;
+        let periods = 1 + if is_older_flat { i32::from(contract.terms.grace.interest) } else { 0 };
         let of = |view: &LoanView| {
             // Principal that was paid in advance still accrues if interest follows the schedule.
             let future = view.rows.iter().filter(|row| row.due_on > view.as_of);
             let scheduled = view.outstanding.principal + future.map(|row| row.paid.principal).sum();
-            interest(view, if self.is_flat() { view.drawn } else { scheduled }, 2)
+            interest(view, if self.is_flat() { view.drawn } else { scheduled }, 2 * periods)
         };
         if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
     }
