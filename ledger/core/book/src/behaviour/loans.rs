@@ -136,6 +136,8 @@ rules! {
     suspends_income_until_paid since SIXTH;
     /// A later due date, a lower rate or a further draw starts the watch period of an overdue loan.
     watches_after_any_concession since SIXTH;
+    /// A waiver of fees or penalties that clears arrears starts the watch period and does not end non-accrual.
+    watches_after_waived_arrears since SIXTH;
     /// A non-accrual loan accepts no further draw.
     rejects_draws_in_non_accrual since SIXTH;
     /// A new rate, term or last due date must be within the product's limits.

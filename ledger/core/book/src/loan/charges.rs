@@ -90,6 +90,21 @@ impl LoanLifecycle<'_> {
         self.rows.iter().rposition(|row| row.kind == RowKind::Extra).unwrap_or(0)
     }
 
+    /// Applies a waiver of fees or penalties. One that clears arrears is a concession, and cures nothing.
+    pub(super) fn waive_charges(
+        &mut self,
+        on: Day,
+        waive: impl FnOnce(&mut Self) -> Result<Parts, LoanStatus>,
+    ) -> Result<Parts, LoanStatus> {
+        let days_past_due = self.days_past_due(on);
+        let waived = waive(self)?;
+        if self.days_past_due(on) < days_past_due && self.event_behaviour.watches_after_waived_arrears() {
+            self.watch_after_concession(on, days_past_due);
+            self.concessions.waived_days_past_due = self.concessions.waived_days_past_due.max(days_past_due);
+        }
+        Ok(waived)
+    }
+
     pub(super) fn waive(&mut self, event: EventId) -> Result<Parts, LoanStatus> {
         let unpaid = self.charge_unpaid(event).ok_or(LoanStatus::ChargeNotFound)?;
         let charged = self.charges.iter_mut().find(|charged| charged.event == event);

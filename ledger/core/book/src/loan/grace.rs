@@ -6,10 +6,11 @@
 //! ends the deferral, and moves that interest into the current instalment.
 
 use super::accrual::{self, Exact};
+use super::contract::InterestOn;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::rational::{exact, ratio};
-use super::row::{Level, Row};
+use super::row::{Level, Row, RowKind};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
@@ -97,6 +98,7 @@ impl LoanLifecycle<'_> {
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }
+            self.take_over_paid_interest(index);
         }
         let affected = usize::from(self.terms.grace.interest).saturating_add(1);
         let indices: Vec<usize> =
@@ -109,6 +111,24 @@ impl LoanLifecycle<'_> {
         self.terms.grace.interest = 0;
         self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
         self.reprice_on_balance(on);
+    }
+
+    /// With interest on the balance, an advance payment pays the interest so far on the first instalment that
+    /// bills any. Moves those payments to the current instalment, which is about to bill that interest itself.
+    fn take_over_paid_interest(&mut self, current: usize) {
+        if self.contract.interest_on != InterestOn::Balance || !self.defers_interest(self.ordinal_of(current))
+        {
+            return;
+        }
+        let mut paid = Money::ZERO;
+        for row in self.rows.iter_mut().skip(current).filter(|row| row.kind == RowKind::Instalment) {
+            paid += core::mem::take(&mut row.paid.interest);
+            row.paid_early.interest = Money::ZERO;
+        }
+        if let Some(row) = self.rows.get_mut(current) {
+            (row.paid.interest, row.paid_early.interest) = (paid, paid);
+            row.due.interest = row.due.interest.max(paid);
+        }
     }
 
     /// Returns the index of the instalment that bills the deferred interest, unless it precedes instalment

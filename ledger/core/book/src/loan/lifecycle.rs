@@ -312,8 +312,12 @@ impl<'a> LoanLifecycle<'a> {
                 self.charge(event.id, kind, amount, due_on);
                 self.use_overpaid_by_origin();
             }
-            EventKind::Waive { charge } => effect.parts = self.waive(charge)?,
-            EventKind::Forgive { kind, amount } => effect.parts = self.forgive(kind, amount)?,
+            EventKind::Waive { charge } => {
+                effect.parts = self.waive_charges(on, |state| state.waive(charge))?
+            }
+            EventKind::Forgive { kind, amount } => {
+                effect.parts = self.waive_charges(on, |state| state.forgive(kind, amount))?;
+            }
             EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
                 effect.parts.principal = self.credit(amount, on);
             }

@@ -337,7 +337,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
 
 fn only_repayment_cures(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_today(&["reschedule", "disburse", "waive_debt"])
+    if step.is_today(&["reschedule", "disburse", "waive", "waive_debt"])
         && after.outstanding.principal.is_positive()
         && before.outstanding.principal.is_positive()
     {
