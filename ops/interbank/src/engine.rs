@@ -173,7 +173,8 @@ impl PaymentEngine {
             }
             locked(&engine.watchlist).update(&payment, Some(0));
         }
-        engine.position.read(&engine.ledger).await?;
+        // An outage must not end the service. Without a reading, each order reads the position itself.
+        let _unavailable = engine.position.read(&engine.ledger).await;
         for message in engine.stored_messages(StoreTable::Outbox)? {
             engine.queue(message);
         }
