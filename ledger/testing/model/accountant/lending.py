@@ -87,6 +87,10 @@ class Loan:
     """Amounts that were written off while in suspense, and so were never income."""
     waived_in_suspense: int = 0
     """Penalties that were waived while in suspense."""
+    watched: tuple[date, int] | None = None
+    """After a waiver cleared arrears: the last day with anything past due, and the days past due before the waiver."""
+    waived_days: int = 0
+    """The same days past due, which count for non-accrual until the next repayment."""
 
     def __post_init__(self) -> None:
         self.rows = self.schedule()
@@ -176,6 +180,8 @@ class Loan:
         """Accrues penalty interest on the principal that was overdue on the previous day."""
         multiple = Fraction(self.terms.get("penalty_multiple", "1.5"))
         a_day = self.rate / 100 / (1 if self.is_daily else YEAR[self.terms["day_count"]])
+        if self.watched and self.days_past_due(day):
+            self.watched = (day, self.watched[1])
         for row in self.rows if self.lost is None else []:
             if row.due_on < day:
                 row.late += row.open("principal") * multiple * a_day
@@ -183,6 +189,7 @@ class Loan:
 
     def pays(self, amount: int, day: date) -> None:
         """Allocates a payment to past-due amounts, then due amounts, then the next or, for some products, the last rows."""
+        self.waived_days = 0 if amount else self.waived_days
         later = [row for row in self.rows if row.due_on > day]
         if self.terms.get("in_advance") == "last_instalments":
             later.reverse()
@@ -258,13 +265,26 @@ class Loan:
         row.due[part] += amount
         row.charged += amount if part == "penalties" else 0
 
-    def waive(self, part: str, amount: int) -> None:
-        """Waives owed amounts, oldest first."""
+    def waive(self, part: str, amount: int, day: date) -> None:
+        """Waives owed amounts, oldest first. A waiver that clears arrears starts the observation period."""
+        late = self.days_past_due(day)
         for row in self.rows:
             forgiven = min(amount, row.open(part))
             row.waived[part] += forgiven
             self.waived_in_suspense += forgiven if part in row.held and self.sold is None else 0
             amount -= forgiven
+        if self.days_past_due(day) < late:
+            self.watched = (day, max(late, self.watched[1] if self.watched else 0))
+            self.waived_days = max(late, self.waived_days)
+
+    def watched_days(self, day: date) -> int:
+        """Returns the days past due below which the class cannot fall, or zero outside the observation period."""
+        if self.watched is None or not self.owed("principal"):
+            return 0
+        since, late = self.watched
+        due = [row.due_on for row in self.rows if row.is_instalment and row.due_on > since]
+        ends = max([months_later(due[0] if due else since, 12), *(second + DAY for second in due[1:2])])
+        return late if day < ends else 0
 
     def owed(self, part: str, by: date = date.max) -> int:
         """Returns the amount owed on the rows that are due by a day."""
@@ -282,11 +302,12 @@ class Loan:
         """Returns the risk class, from 0 (normal) to 4 (loss)."""
         days = self.terms.get("classification", {})
         bounds = [days.get(name, usual) for name, usual in zip(CLASSES[1:], (0, 90, 270, 360), strict=True)]
-        return sum(self.days_past_due(day) > bound for bound in bounds)
+        return sum(max(self.days_past_due(day), self.watched_days(day)) > bound for bound in bounds)
 
     def is_non_accrual(self, day: date) -> bool:
         """Returns whether interest is recognised as income only when it is paid."""
-        return self.days_past_due(day) > int(self.terms.get("classification", {}).get("non_accrual", 89))
+        late = max(self.days_past_due(day), self.waived_days if self.owed("principal") else 0)
+        return late > int(self.terms.get("classification", {}).get("non_accrual", 89))
 
     def hold(self, day: date) -> None:
         """Before an event: amounts that are in suspense now stay there, even if the event ends the non-accrual."""

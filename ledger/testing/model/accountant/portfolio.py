@@ -199,7 +199,7 @@ class Portfolio:
             amount = self.rng.randrange(1, loan.owed("penalties") + 1)
             books.must("waive", **event, kind="penalty", amount=str(amount))
             loan.hold(day)
-            loan.waive("penalties", amount)
+            loan.waive("penalties", amount, day)
         elif loan.sold is not None:
             return
         elif way > 0.97:
