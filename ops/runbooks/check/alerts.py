@@ -413,7 +413,7 @@ def own_account_is_closed(bank: Bank, page: Page) -> Iterator[None]:
     must(f"echo '{json.dumps({'op': 'create_transfers', 'events': [event]})}' | fen exec {bank.reach}", bank.folder)
     yield
     page.do("fen interbank status", says="debit_account_already_closed", places=INTERBANK_PLACES)
-    page.do("fen account show", says=str(uuid.UUID(int=2**70)), places={"ACCOUNT": 97302})
+    page.do("fen account ACCOUNT", says=str(uuid.UUID(int=2**70)), places={"ACCOUNT": 97302})
     page.do("fen void", places={"RESERVATION": 2**70})
     resolve_and_stop(bank, Page(bank, "FenPaymentInDoubt", page.shows), service, "fees")
 
