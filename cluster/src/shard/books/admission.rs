@@ -136,7 +136,12 @@ impl SlotGuard<'_> {
     fn owns_pending(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));
-        open.is_none_or(|pending| pendings.owns(pending))
+        // No slot owns a cross-shard reservation on one of the bank's accounts, which only a shard recovery creates.
+        let is_on_bank_account = || {
+            let transfer = self.ledger.cross_shard_transfers().get(id);
+            transfer.is_some_and(|open| home(open.transfer.debit_account_id) == Home::Everywhere)
+        };
+        open.is_none_or(|pending| pendings.owns(pending)) || is_on_bank_account()
     }
 
     fn owns_chain(&self, id: TransferId) -> bool {

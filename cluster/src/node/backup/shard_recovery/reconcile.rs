@@ -3,6 +3,9 @@
 //! A side cannot be repeated if it depended on something that was lost, such as a new account or a deposit within the
 //! shard. A suspense account then takes the customer's place, so that the clearing accounts balance. A rejection burns
 //! the transfer's id, so every attempt starts from a fresh copy of the ledger, until one has no rejection.
+//!
+//! An outgoing reservation on a suspense account is voided unless it was posted. Its customer cannot post it, and on a
+//! split shard it would never expire, because no slot owns it.
 
 use super::steps::ObservedStep;
 use crate::directory::Directory;
@@ -98,6 +101,7 @@ pub(super) fn plan(
         for step in steps {
             attempt.repeat(step)?;
         }
+        attempt.void_suspended_reservations()?;
         let ReconciliationAttempt { books, commands, transfers, rejected, .. } = attempt;
         if rejected.is_empty() {
             return Ok(Ok(ReconciliationPlan { commands, transfers, digest: books.digest() }));
@@ -281,6 +285,10 @@ impl ReconciliationAttempt<'_> {
         let transfer = Transfer { debit_account_id, credit_account_id, ledger, code, ..event };
         self.transfers.push(RecoveredTransfer { transfer, is_outgoing: true, suspense: None });
         Ok(())
+    }
+
+    fn void_suspended_reservations(&mut self) -> io::Result<()> {
+        self.substitutes.keys().try_for_each(|id| self.end_reservation(LegEnd::void(*id)))
     }
 
     fn record(&mut self, recovered: RecoveredTransfer, status: Status) {

@@ -126,7 +126,10 @@ impl TwoSiteRun {
     async fn split(&mut self) -> Result<u32, String> {
         let directory =
             self.directories(0).max_by_key(|directory| directory.next_shard()).ok_or("no node is running")?;
-        let mut nodes: Vec<u64> = directory.nodes.keys().copied().collect();
+        // A node that has not yet learned of a replacement still lists the lost one.
+        let is_lost =
+            |node: &u64| self.sites[0].hosts.iter().any(|host| host.id == *node && host.lost.is_some());
+        let mut nodes: Vec<u64> = directory.nodes.keys().copied().filter(|node| !is_lost(node)).collect();
         let first = self.rng.index(nodes.len());
         nodes.rotate_left(first);
         nodes.truncate(NODES);
