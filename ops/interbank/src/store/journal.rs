@@ -8,7 +8,7 @@
 //! One frame is one flush, so a crash can tear only the last frame, which has had no effect yet. An invalid frame
 //! that is followed by a valid one is corruption, and the journal does not open.
 
-use super::segments::{FrameVisitor, JournalSegment};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
@@ -17,6 +17,17 @@ const HEADER_BYTES: usize = 20;
 const DELETED: u32 = u32::MAX;
 /// The number of bytes that are read at once in the search for a valid frame.
 const SCAN_BYTES: usize = 1 << 20;
+
+/// An open file of the journal.
+pub(super) struct JournalSegment {
+    pub(super) file: File,
+    /// The position in the journal of the file's first byte.
+    pub(super) start: u64,
+    pub(super) created_ms: i64,
+}
+
+/// A receiver of the changes of one frame after another.
+pub(super) type FrameVisitor<'a> = &'a mut dyn FnMut(Vec<KeyChange>) -> io::Result<()>;
 
 /// The place of a value in the journal.
 #[derive(Clone, Copy, Debug)]

@@ -3,7 +3,7 @@
 //!
 //! **Invariant.** The segments are contiguous, and only the last one is written.
 
-use super::journal::{self, KeyChange, ValueLocation, corrupt};
+use super::journal::{self, FrameVisitor, JournalSegment, ValueLocation, corrupt};
 use super::{locked, open_file};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -14,17 +14,6 @@ use std::sync::{Arc, Mutex};
 /// The size and the age at which a segment takes no further frames.
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 const SEGMENT_MS_MAX: i64 = 24 * 3_600_000;
-
-/// An open segment.
-pub(super) struct JournalSegment {
-    pub(super) file: File,
-    /// The position in the journal of the file's first byte.
-    pub(super) start: u64,
-    created_ms: i64,
-}
-
-/// A receiver of the changes of one frame after another.
-pub(super) type FrameVisitor<'a> = &'a mut dyn FnMut(Vec<KeyChange>) -> io::Result<()>;
 
 /// See the module documentation.
 pub(super) struct JournalSegments {
