@@ -84,7 +84,7 @@ impl Loans {
     fn review(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
         let product = self.product_of(loan);
         // The audit reports a loan whose events cannot be folded.
-        let mut state = loan.fold(&loan.events, as_of).ok()?;
+        let mut state = loan.fold(&loan.events, as_of).ok()?.before_event_under(self.behaviour);
         state.posting_behaviour = loan.behaviour;
         let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
         let mut rejection = None;

@@ -91,10 +91,12 @@ impl LoanLifecycle<'_> {
         if self.grace_of_instalments().interest == 0 || !self.event_behaviour.honours_interest_grace() {
             return;
         }
+        self.fix_subsidies_before_grace_changes(on);
         if let Some(index) = self.current(on) {
             let deferred = self.deferred_interest(index);
-            let since = self.rows.get(index).map(|row| (row.key, self.first_day_of(row)));
-            self.accrued_since.extend(since.filter(|_| deferred.is_positive()));
+            let row = self.rows.get(index).filter(|row| self.first_day_of(row) < row.from);
+            let since = row.map(|row| (row.key, self.first_day_of(row)));
+            self.accrued_since.extend(since);
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }
@@ -111,6 +113,13 @@ impl LoanLifecycle<'_> {
         self.terms.grace.interest = 0;
         self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
         self.reprice_on_balance(on);
+    }
+
+    /// Fixes the billed subsidies, which after a rate change depend on the periods that deferred to each row.
+    pub(super) fn fix_subsidies_before_grace_changes(&mut self, on: Day) {
+        if self.subsidises_by_day && self.contract.terms.grace.interest > 0 {
+            self.fix_billed_subsidies(on);
+        }
     }
 
     /// With interest on the balance, an advance payment pays the interest so far on the first instalment that

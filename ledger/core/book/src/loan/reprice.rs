@@ -27,6 +27,7 @@ impl LoanLifecycle<'_> {
         let starts_schedule = is_first || self.has_ended(on);
         self.cap_past_levels(on, starts_schedule);
         if starts_schedule && !is_first {
+            self.fix_subsidies_before_grace_changes(on);
             self.begin_schedule();
             self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
         }
