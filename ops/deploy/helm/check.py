@@ -66,7 +66,7 @@ OBJECT_STORAGE = [
     *("--set", "archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
     *("--set", "backup.secret=key,backup.test.schedule=@weekly,zones.enabled=true"),
     *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
-    *("--set", "interbank.enabled=true,monitoring.enabled=true", "--set-string", f"interbank.config={INTERBANK}"),
+    *("--set", "interbank.enabled=true", "--set-string", f"interbank.config={INTERBANK}"),
     *("--set", "documents.fontsClaim=fonts", "--set-string", 'documents.config=bank = "Small Bank"'),
 ]
 RESTORED = ["--set", "restore.claim=old,restore.secret=key,restore.until=2026-12-20T14:30:05Z,restore.archive.claim=old-archive"]
@@ -79,6 +79,7 @@ VALUES = [
     [*STORED, "--set", "monitoring.enabled=true,nodes={1,2,3,4,5},replicas=5", "--set-string", f"config={CONFIG}"],
     ["--set", "storage.class=local,hosts={fen.example},image.pullSecrets={registry},monitoring.labels.release=prometheus"],
     OBJECT_STORAGE,
+    [*OBJECT_STORAGE, "--set", "monitoring.enabled=true"],
     RESTORED,
     STANDBY,
 ]

@@ -140,7 +140,7 @@ def optional_features(release: Release) -> None:
     plane = release.plane
     for name, values in (("stored", OBJECT_STORAGE), ("restored", RESTORED), ("standby", STANDBY)):
         release.helm("install", name, str(CHART), "--set", CLUSTER, *values)
-    expected = {"stored-0", "stored-relay-0", "restored-0", "standby-0"}
+    expected = {"stored-0", "stored-relay-0", "stored-interbank-0", "restored-0", "standby-0"}
     plane.wait(f"the pods {expected} exist", lambda: expected <= set(release.items(f"{CORE}/pods")))
     plane.call("POST", "/api/v1/nodes", {"metadata": {"name": "machine", "labels": {ZONE: "east"}}})
     binding = {"metadata": {"name": "stored-0"}, "target": {"kind": "Node", "name": "machine"}}

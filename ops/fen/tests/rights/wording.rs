@@ -91,6 +91,7 @@ async fn run_all(variables: Variables<'_>) -> (Vec<(String, String)>, String) {
     for role in Role::ALL {
         bank.add_user(role.name(), &[(role, Scope::default())]).await;
     }
+    bank.add_user("second-officer", &[(Role::SecurityOfficer, Scope::default())]).await;
     bank.enforce_grants("security_officer").await;
     for role in Role::ALL {
         bank.log_in(role.name()).await;

@@ -313,7 +313,7 @@ impl<'a> LoanLifecycle<'a> {
                 self.use_overpaid_by_origin();
             }
             EventKind::Waive { charge } => {
-                effect.parts = self.waive_charges(on, |state| state.waive(charge))?
+                effect.parts = self.waive_charges(on, |state| state.waive(charge))?;
             }
             EventKind::Forgive { kind, amount } => {
                 effect.parts = self.waive_charges(on, |state| state.forgive(kind, amount))?;
