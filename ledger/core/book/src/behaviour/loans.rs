@@ -118,6 +118,8 @@ rules! {
     allocates_whole_advance_payment since SIXTH;
     /// A settlement adds no interest for an instalment that has already fallen due.
     settles_past_instalments_as_billed since SIXTH;
+    /// A prepayment removes empty instalments only from the end of the schedule, so every day has a period.
+    keeps_periods_contiguous since SIXTH;
     /// A prepayment does not count charged-back principal as scheduled principal.
     prepays_only_scheduled_principal since SIXTH;
     /// A new term charges interest on all of a bullet loan's principal, including any that a restructuring

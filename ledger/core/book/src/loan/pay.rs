@@ -213,12 +213,13 @@ impl LoanLifecycle<'_> {
             }
             Component::Principal => {
                 let owed = self.outstanding_principal();
-                // The only open instalment takes the remaining principal, even beyond its level.
+                // The only instalment with unpaid principal takes the remainder, even beyond its level.
                 let takes_remainder = self.event_behaviour.allocates_whole_advance_payment()
-                    && self
-                        .rows
-                        .iter()
-                        .all(|row| row.key == key || row.kind != RowKind::Instalment || row.is_settled());
+                    && self.rows.iter().all(|row| {
+                        row.key == key
+                            || row.kind != RowKind::Instalment
+                            || row.outstanding().principal.is_zero()
+                    });
                 if let Some(row) = self.rows.get_mut(index) {
                     let target = match row.level {
                         Level::Total(total) => total - interest,

@@ -74,18 +74,28 @@ impl Loans {
     /// Adds the changes of rate that the day-ends before a date will make.
     fn add_repricings(&self, loan: &mut Loan, before: Day) {
         // Each change is dated later than the previous one, so the loop ends.
-        while let Some(effective_on) = self.rate_path(loan).next_due(&loan.events).filter(|due| *due < before)
-        {
-            let Some(rate) = self.rate_path(loan).rate_on(effective_on, &loan.events) else { return };
-            let sequence = loan.events.last().map_or(0, |event| event.sequence.saturating_add(1));
-            let (id, kind) = (bank_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
-            loan.push_event(Event { id, effective_on, sequence, kind }, self.behaviour);
-            if loan.contract.behaviour.recalculates_subsidy_on_reschedule()
-                && let Ok(room) = self.subsidy_room(loan, self.product_of(loan), effective_on)
-            {
-                loan.contract.subsidy_room = room;
-            }
+        while let Some(due) = self.rate_path(loan).next_due(&loan.events).filter(|due| *due < before) {
+            let mut attempts = self.repricing_attempts(loan, due, due.max(self.today())).into_iter();
+            let Some(repriced) = attempts.find_map(|(on, rate)| self.with_rate(loan, on, rate)) else {
+                return;
+            };
+            *loan = repriced;
         }
+    }
+
+    /// Returns a loan with a change of rate, unless that makes one of its events invalid.
+    fn with_rate(&self, loan: &Loan, effective_on: Day, rate: Percent) -> Option<Loan> {
+        let mut loan = loan.clone();
+        let sequence = loan.events.last().map_or(0, |event| event.sequence.saturating_add(1));
+        let (id, kind) = (bank_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
+        loan.push_event(Event { id, effective_on, sequence, kind }, self.behaviour);
+        if loan.contract.behaviour.recalculates_subsidy_on_reschedule()
+            && let Ok(room) = self.subsidy_room(&loan, self.product_of(&loan), effective_on)
+        {
+            loan.contract.subsidy_room = room;
+        }
+        let is_valid = loan.fold(&loan.events, effective_on.max(self.today())).is_ok();
+        is_valid.then_some(loan)
     }
 
     /// Returns a loan's pricing details as of the business date, if the loan exists.

@@ -199,7 +199,12 @@ impl LoanLifecycle<'_> {
         let Some(rule) = self.contract.fees.instalment else { return };
         let rounding = &self.contract.terms.rounding;
         let keeps_waived = self.event_behaviour.keeps_waived_instalment_fees();
+        let keeps_settled = self.event_behaviour.keeps_settlement_final();
+        let is_repaid = self.outstanding().principal.is_zero();
         for row in &mut self.rows {
+            if keeps_settled && (is_repaid || (row.paid.principal.is_positive() && row.is_settled())) {
+                continue;
+            }
             if row.kind == RowKind::Instalment && row.due_on > on && row.paid.fees.is_zero() {
                 let fee = rule.of(row.principal_scheduled() + row.due.interest, rounding);
                 let fee_min = row.fee_planned - row.outstanding().fees;

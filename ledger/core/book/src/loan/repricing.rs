@@ -156,6 +156,18 @@ impl Loans {
         self.rate_path(&loan).next_due(&loan.events)
     }
 
+    /// Returns the dates and rates to try for a repricing, in order. If the loan cannot take it on `earliest`,
+    /// for example because nothing was owed, it starts with a later draw or on `latest`.
+    pub(crate) fn repricing_attempts(&self, loan: &Loan, earliest: Day, latest: Day) -> Vec<(Day, Percent)> {
+        let draws = loan.events.iter().filter(|event| matches!(event.kind, EventKind::Disburse { .. }));
+        let mut dates: Vec<Day> = draws.map(Event::takes_effect_on).chain([earliest, latest]).collect();
+        dates.retain(|date| (earliest..=latest).contains(date));
+        dates.sort_unstable();
+        dates.dedup();
+        let path = self.rate_path(loan);
+        dates.into_iter().filter_map(|date| Some((date, path.rate_on(date, &loan.events)?))).collect()
+    }
+
     /// Returns the day on which the day-end must process a loan: `wakes_on`, or earlier to reprice it.
     pub(crate) fn wake_for_repricing(
         &self,

@@ -5,7 +5,7 @@
 //! their periods actually accrue, and then recalculates them.
 
 use super::accrual;
-use super::contract::Prepayment;
+use super::contract::{InterestOn, Prepayment};
 use super::conversion::{from_terms, to_terms};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
@@ -81,8 +81,13 @@ impl LoanLifecycle<'_> {
         }
         let moved = self.rolled_all(moved.into_iter(), start);
         if keeps_past && is_past {
+            // A schedule has one bullet, so that of an earlier schedule cannot join the current one.
+            if self.terms.amortisation == Amortisation::Bullet && moved.len() > 1 {
+                return Err(LoanStatus::NoInstalmentDueThatDay);
+            }
             return self.defer_overdue((first, from), moved, on);
         }
+        self.keep_interest_of_repaid_balance(on);
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
             self.keep_settled_interest(on);
         } else if keeps_past && (from == on || moved.first() == Some(&on)) {
@@ -109,11 +114,32 @@ impl LoanLifecycle<'_> {
     /// otherwise be prorated again.
     fn keep_settled_interest(&mut self, on: Day) {
         let Some(index) = self.current(on) else { return };
-        let Some(row) = self.rows.get(index) else { return };
+        let Some(row) = self.rows.get_mut(index) else { return };
+        // Deferred interest can have raised the instalment above its level.
+        if let Level::Total(total) = row.level {
+            row.level = Level::Total(total.max(row.principal_scheduled() + row.due.interest));
+        }
         let (charged, is_started) = (row.due.interest - row.interest_carried, row.from < on);
         self.fixed_subsidies.insert(row.key, row.subsidised);
         if is_started && self.as_of_for_plan().is_none() && !self.is_interest_fixed() {
             self.close_accrued_days(index, on, charged);
+        }
+    }
+
+    /// With interest on the balance, fixes the current period's interest of a loan that is fully repaid, which a
+    /// new rate or period would otherwise change.
+    fn keep_interest_of_repaid_balance(&mut self, on: Day) {
+        let is_repaid = self.contract.interest_on == InterestOn::Balance
+            && !self.is_settled_early
+            && !self.is_interest_fixed()
+            && self.outstanding().principal.is_zero();
+        let current = self.current(on).filter(|_| is_repaid && self.event_behaviour.keeps_settlement_final());
+        let Some(index) = current else { return };
+        // Today accrues only if it is the day of the last repayment, and the product charges that day.
+        let until = self.movements.iter().map(|(day, _)| *day).fold(on, Day::max);
+        if self.rows.get(index).is_some_and(|row| row.from < until) {
+            let accrued = (self.interest_to(index, on) - self.interest_taken_over(index)).or_zero();
+            self.close_accrued_days(index, until, accrued);
         }
     }
 
@@ -143,11 +169,17 @@ impl LoanLifecycle<'_> {
                 row.due_on = dates.map_or(row.due_on, |(_, after)| *after);
             }
         }
+        let later = self.instalments().skip(first.saturating_add(1)).filter_map(|index| self.rows.get(index));
+        let irregular: Vec<(u32, u64)> =
+            later.filter(|row| is_irregular(row)).map(|row| (row.key, row.planned_days())).collect();
         self.set_due_dates([kept, moved].concat(), first)?;
         self.switch_bullet_to_daily();
         if prorates {
             self.prorate_period(first)?;
-            self.prorate_fixed_interest(key, days_before);
+            // Later periods that an earlier move made irregular are whole periods again.
+            for (key, days_before) in irregular.into_iter().chain([(key, days_before)]) {
+                self.prorate_fixed_interest(key, days_before);
+            }
             self.pass_on_accrual_start(first);
         }
         self.reprice(first, self.as_of_for_plan());
@@ -173,11 +205,7 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.iter_mut().find(|row| row.key == key) else { return };
         let scale = super::rational::ratio(row.planned_days(), days_before);
         let exact = super::rational::exact(row.interest_planned.or_zero()) * scale;
-        let interest = accrual::round(self.contract, &exact);
-        if let Level::Total(total) = &mut row.level {
-            *total += interest - row.interest_planned;
-        }
-        row.interest_planned = interest;
+        row.replan_interest(accrual::round(self.contract, &exact));
     }
 
     fn shifted(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
@@ -213,6 +241,7 @@ impl LoanLifecycle<'_> {
             return Ok(());
         }
         self.fix_billed_subsidies(on);
+        self.keep_interest_of_repaid_balance(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
@@ -308,11 +337,27 @@ impl LoanLifecycle<'_> {
         }
         due_dates.truncate(target_count);
         self.resize_rows(&indices, &due_dates)?;
+        let billed = self.fixed_interest_due_on(first, on);
         self.set_due_dates(due_dates, first)?;
         self.solve_levels(first, self.terms.rate)?;
+        let index = self.instalments().nth(first);
+        if let Some((row, (from, interest))) = index.and_then(|index| self.rows.get_mut(index)).zip(billed) {
+            row.planned_from = from;
+            row.replan_interest(interest);
+        }
         self.reprice(first, self.as_of_for_plan());
         self.apply_instalment_fees(on);
         Ok(())
+    }
+
+    /// Returns the first day and the amount of an instalment's fixed interest, if its period ends on this day. A
+    /// new term changes only the principal of that instalment.
+    fn fixed_interest_due_on(&self, ordinal: usize, on: Day) -> Option<(Day, Money)> {
+        let row = self.instalments().nth(ordinal).and_then(|index| self.rows.get(index))?;
+        let is_billed = row.due_on == on
+            && self.is_interest_fixed()
+            && self.event_behaviour.keeps_closed_periods_closed();
+        is_billed.then_some((row.planned_from, row.interest_planned))
     }
 
     /// Changes a bullet loan's term, counted from disbursement. The loan falls due and accrues interest as if
@@ -538,11 +583,20 @@ impl LoanLifecycle<'_> {
         for row in self.rows.iter_mut().filter(|row| is_empty_instalment(row)) {
             row.drop_planned_fee();
         }
-        self.rows.retain(|row| {
+        let is_needed = |row: &Row| {
             !is_removable(row) || row.due != Parts::ZERO || row.paid != Parts::ZERO || !row.credited.is_zero()
-        });
+        };
+        let last_needed = self.rows.iter().rfind(|row| row.kind == RowKind::Instalment && is_needed(row));
+        let keeps_until =
+            last_needed.map(|row| row.due_on).filter(|_| self.event_behaviour.keeps_periods_contiguous());
+        self.rows.retain(|row| is_needed(row) || Some(row.due_on) < keeps_until);
         Ok(())
     }
+}
+
+/// Returns whether an instalment's period is longer or shorter than a whole period.
+fn is_irregular(row: &Row) -> bool {
+    row.span.is_some_and(|span| span.charged.is_none())
 }
 
 /// Returns whether an instalment stays unchanged when a new level is solved, because it was paid in advance,

@@ -88,7 +88,7 @@ impl LoanLifecycle<'_> {
         let accrued_subsidy = self.close_subsidies(on);
         let (arrears, credited) = self.extract_unpaid(on, moved_from.unwrap_or(Day::MIN));
         self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
-        self.mark_arrears(mark);
+        self.mark_arrears(mark, on);
         self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_key, subsidy)));
         if let Some(from) = moved_from {
             // A moved instalment on which nothing was paid leaves no row on its old date.

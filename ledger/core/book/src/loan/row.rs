@@ -162,6 +162,14 @@ impl Row {
         self.fee_planned -= unpaid;
     }
 
+    /// Replaces the planned interest. The principal of a level instalment stays the same.
+    pub(super) fn replan_interest(&mut self, interest: Money) {
+        if let Level::Total(total) = &mut self.level {
+            *total += interest - self.interest_planned;
+        }
+        self.interest_planned = interest;
+    }
+
     /// Returns the scheduled principal: the principal due, excluding credited-back amounts.
     pub fn principal_scheduled(&self) -> Money {
         self.due.principal - self.credited

@@ -127,7 +127,7 @@ named! {
         ExceedsWrittenOff = 320, "exceeds_written_off";
         /// The product allows early repayment only in full.
         OnlyFullSettlement = 330, "only_full_settlement";
-        /// No instalment is due on the date to be moved, or that instalment fell due and was paid.
+        /// No instalment is due on the date to be moved, it was due and paid, or it is an earlier draw's bullet.
         NoInstalmentDueThatDay = 340, "no_instalment_due_that_day";
         /// Due dates must be in ascending order.
         DueDatesMustRise = 350, "due_dates_must_rise";

@@ -49,9 +49,13 @@ impl LoanLifecycle<'_> {
         marks.max().unwrap_or(0)
     }
 
-    /// Marks the row that received the arrears of a rescheduling.
-    pub(super) fn mark_arrears(&mut self, days: u32) {
+    /// Marks the row that received the arrears of a rescheduling, and those of earlier reschedulings, which keep
+    /// their unbilled subsidy.
+    pub(super) fn mark_arrears(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
+            for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
+                raise(&mut self.interest_marks, row.key, days);
+            }
             raise(&mut self.interest_marks, self.arrears_key, days);
             raise(&mut self.penalty_marks, self.arrears_key, days);
         }

@@ -298,8 +298,9 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let suspense =
         |state: &Observation| state.ledger[Role::Suspense] + state.pricing.unearned_fee.unwrap_or_default();
     let released = (suspense(after) - suspense(before)).get();
-    // A rescheduling can allocate more of an advance payment to interest, which is then paid.
-    let newly_paid = (after.view.paid.interest - before.view.paid.interest).or_zero().get();
+    // A rescheduling can allocate more of an advance payment to interest or penalties, which are then paid.
+    let paid = after.view.paid - before.view.paid;
+    let newly_paid = (paid.interest.or_zero() + paid.penalties.or_zero()).get();
     // An instalment that is moved to today bills its subsidy, which the borrower does not owe.
     let is_moved_to_today =
         step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);

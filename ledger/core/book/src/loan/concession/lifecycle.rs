@@ -26,6 +26,10 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::LoanSold);
         }
         let (on, component) = (effect.on, kind.component());
+        // Interest that was paid in advance can leave less to pay than is billed.
+        if amount > self.payoff(on) + self.overpaid {
+            return Err(LoanStatus::ExceedsOwed);
+        }
         let days_past_due = self.days_past_due(on);
         self.fix_billed_subsidies(on);
         let mut rest = amount;
