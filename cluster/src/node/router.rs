@@ -365,14 +365,16 @@ impl Router {
         let shard = directory.shard(group);
         let holders = shard.map_or(&[][..], |shard| &shard.holders);
         // Leaving nodes come last. They may be lost, and waiting for them would use up every request's time.
-        let staying = holders.iter().filter(|holder| !directory.leaving.contains(*holder));
-        let mut ordered = staying.chain(holders.iter().filter(|holder| directory.leaving.contains(*holder)));
-        let start_index = ordered.clone().position(|holder| *holder == self.node.0).unwrap_or(0);
+        let is_last = |holder: &u64| directory.leaving.contains(holder) && *holder != self.node.0;
+        let staying = holders.iter().copied().filter(|holder| !is_last(holder));
+        let start_index = staying.clone().position(|holder| holder == self.node.0).unwrap_or(0);
         // A replica with a full disk does not learn who the leader is. If it is still the leader itself, the
         // others will redirect to it.
         let start_index =
             start_index + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_disk_full()));
-        let holder = ordered.nth((start_index + *attempt) % holders.len().max(1)).copied();
+        let rotated = staying.clone().skip(start_index).chain(staying.take(start_index));
+        let mut ordered = rotated.chain(holders.iter().copied().filter(is_last));
+        let holder = ordered.nth(*attempt % holders.len().max(1));
         *attempt += 1;
         holder.map_or(self.node, NodeId)
     }
@@ -385,7 +387,9 @@ impl Router {
         group: GroupId,
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        let Some(proposer) = self.proposer(group) else {
+        // A replica that has not joined its group yet would never learn of a leader.
+        let Some(proposer) = self.proposer(group).filter(|proposer| proposer.group().status().term > 0)
+        else {
             return self.request_node(target, group, request).await;
         };
         let term = proposer.group().status().term;
