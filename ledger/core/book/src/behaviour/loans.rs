@@ -88,6 +88,8 @@ rules! {
     restores_subsidy_on_reversal since SIXTH;
     /// Payments in advance are allocated again after a change of schedule.
     reallocates_advance_payments since SIXTH;
+    /// A restructuring is rejected if more interest was paid than the borrower's share of what has accrued.
+    counts_advance_interest_net_of_subsidy since SIXTH;
     /// A period that a rescheduling lengthens or shortens is charged pro rata.
     prorates_rescheduled_periods since SIXTH;
     /// Moving a due date does not change what past days cost. An overdue instalment accrues again from the

@@ -390,7 +390,8 @@ impl LoanLifecycle<'_> {
         }
         let last = indices.last().and_then(|index| self.rows.get_mut(*index));
         let last = last.ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
-        if last.due_on < on || due_on < on {
+        // A waiver closes the instalment, whose waived principal would otherwise accrue again.
+        if last.due_on < on || due_on < on || last.has_waived_debt() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
         last.due_on = due_on;

@@ -9,7 +9,7 @@
 //! instalments overdue.
 
 use super::accrual;
-use super::contract::SettlementDay;
+use super::contract::{InterestOn, SettlementDay};
 use super::conversion::from_terms;
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
@@ -166,8 +166,13 @@ impl LoanLifecycle<'_> {
     /// Returns whether interest was paid that has not accrued yet. The new instalments would charge it again.
     fn has_interest_in_advance(&self, on: Day) -> bool {
         let current = self.current(on);
+        let is_net_of_subsidy = self.contract.interest_on == InterestOn::Schedule
+            && self.event_behaviour.counts_advance_interest_net_of_subsidy();
         self.rows.iter().enumerate().any(|(index, row)| {
-            let accrued = if Some(index) == current { self.interest_to(index, on) } else { Money::ZERO };
+            let mut accrued = if Some(index) == current { self.interest_to(index, on) } else { Money::ZERO };
+            if is_net_of_subsidy {
+                accrued -= self.subsidy_on(accrued, index, on);
+            }
             row.kind == RowKind::Instalment && row.due_on > on && row.paid.interest > accrued
         })
     }

@@ -1,7 +1,7 @@
 //! The loan invariants of `docs/loans.md`, as functions of what a client can observe before and after a
 //! step. None of them calls the code that calculates a loan.
 
-use super::advance::settlement_saving;
+use super::advance::{rates, settlement_saving};
 use super::fees::current_instalment_fee;
 use super::grace::{free_until, may_be_deferred, may_be_free, may_bill_past_days};
 use super::scenario::{Observation, Operation};
@@ -14,7 +14,7 @@ use fen_book::loan::product::Product;
 use fen_book::loan::row::{Row, RowKind};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
-use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, RateBasis};
+use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, Rate, RateBasis};
 
 /// The tolerance for amounts that are rounded in different places, in minor units.
 pub(crate) const ROUNDING: i128 = 3;
@@ -98,8 +98,12 @@ impl Transition<'_> {
 
 /// Returns the simple interest on an amount at the loan's rate, with 360 days in a year.
 fn interest(view: &LoanView, amount: Money, days: i32) -> i128 {
-    let year = if view.rate.basis == RateBasis::Daily { 1 } else { 360 };
-    let (numerator, denominator) = (view.rate.percent.numerator(), view.rate.percent.denominator());
+    interest_at(view.rate, amount, days)
+}
+
+fn interest_at(rate: Rate, amount: Money, days: i32) -> i128 {
+    let year = if rate.basis == RateBasis::Daily { 1 } else { 360 };
+    let (numerator, denominator) = (rate.percent.numerator(), rate.percent.denominator());
     amount.get() * i128::from(days) * i128::from(numerator) / (i128::from(denominator) * 100 * year)
 }
 
@@ -292,6 +296,18 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
+/// Returns five days' interest at the highest rate of the current period, by which prorating it can change its cost.
+fn proration_max(state: &Observation) -> i128 {
+    let view = &state.view;
+    let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on >= view.as_of);
+    let start = current.map_or(view.as_of, |row| row.from);
+    let (earlier, later): (Vec<_>, Vec<_>) =
+        rates(state).into_iter().partition(|(event, _)| event.effective_on <= start);
+    let first = earlier.last().map_or(state.loan.contract.terms.rate.percent, |(_, percent)| *percent);
+    let percents = later.into_iter().map(|(_, percent)| percent).chain([first]);
+    percents.map(|percent| interest_at(Rate { percent, ..view.rate }, view.drawn, 5)).max().unwrap()
+}
+
 fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let (before, after) = (step.before, step.after);
     // Unearned fees are in suspense too, and have their own check.
@@ -324,7 +340,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         let allowed = if before.view.standing.is_non_accrual {
             0
         } else {
-            let accrued = interest(&before.view, before.view.drawn, 5);
+            let accrued = proration_max(before);
             ROUNDING
                 + step.settlement_day_interest()
                 + if step.is_today(&["reschedule"]) { accrued } else { 0 }
