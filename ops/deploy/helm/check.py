@@ -121,7 +121,7 @@ def expect(holds: bool, rule: str) -> None:
 
 def check_rules(texts: list[str]) -> None:
     """Checks the rules that the schemas do not cover. `texts` are rendered from VALUES."""
-    plain, replaced, added, _, full, _, stored, restored, standby = texts
+    plain, replaced, added, _, full, _, stored, _, restored, standby = texts
     expect(pod_template(plain) == pod_template(replaced) == pod_template(added), "a change of nodes restarts no pod")
     mounts = pod_template(full)["spec"]["containers"][0]["volumeMounts"]
     seen = {(one["name"], one.get("subPath") or one.get("subPathExpr")) for one in mounts}

@@ -32,6 +32,22 @@ fn paid_ahead(state: &Observation, day: Day) -> Money {
     (paid.sum::<Money>() - due.sum::<Money>()).or_zero()
 }
 
+/// Returns whether the events, in the order in which they apply, ever left no principal. After backdating or a
+/// reversal, no view may have shown that.
+pub(crate) fn was_repaid(state: &Observation) -> bool {
+    let mut principal = Money::ZERO;
+    state.view.effects.iter().any(|(id, effect)| {
+        let kind = state.loan.events.iter().find(|event| event.id == *id).map(|event| &event.kind);
+        principal += match kind {
+            Some(EventKind::Disburse { amount }) => *amount - effect.parts.principal,
+            Some(EventKind::Chargeback { .. } | EventKind::Refund { .. }) => effect.parts.principal,
+            Some(EventKind::ChargeOff | EventKind::WriteOff) => Money::ZERO,
+            _other => -effect.parts.principal,
+        };
+        principal.is_zero()
+    })
+}
+
 /// Returns the current period's interest, up to today, on the principal that was paid in advance.
 pub(crate) fn settlement_saving(state: &Observation) -> Money {
     let (view, contract) = (&state.view, &state.loan.contract);

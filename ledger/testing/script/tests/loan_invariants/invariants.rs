@@ -28,7 +28,7 @@ pub(crate) struct Transition<'a> {
     pub(crate) operation: Option<&'a Operation>,
     /// The latest effective date of the events accepted before this step.
     pub(crate) latest_event_on: Day,
-    /// Whether the loan was, or may have been, fully repaid at some earlier date.
+    /// Whether the loan was fully repaid at some earlier date.
     pub(crate) was_settled: bool,
 }
 

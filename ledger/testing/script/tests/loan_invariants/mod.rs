@@ -42,7 +42,6 @@ struct CheckedLoan {
     scenario: Scenario,
     state: Observation,
     latest_event_on: fen_terms::Day,
-    latest_draw_on: fen_terms::Day,
     was_settled: bool,
     violations: Vec<Violation>,
 }
@@ -55,14 +54,7 @@ impl CheckedLoan {
         let Some(state) = scenario.observe() else {
             return Err(Violation { invariant: "L8", message: status.to_string(), script: scenario.script });
         };
-        Ok(Self {
-            scenario,
-            state,
-            latest_event_on: on,
-            latest_draw_on: on,
-            was_settled: false,
-            violations: Vec::new(),
-        })
+        Ok(Self { scenario, state, latest_event_on: on, was_settled: false, violations: Vec::new() })
     }
 
     fn record(&mut self, invariant: &'static str, result: Result<(), String>) {
@@ -117,12 +109,6 @@ impl CheckedLoan {
     fn submit(&mut self, operation: &Operation) -> LoanStatus {
         let status = self.scenario.submit(operation);
         if status == LoanStatus::Created {
-            if matches!(operation.op, "disburse" | "chargeback") {
-                self.latest_draw_on = self.latest_draw_on.max(operation.on);
-            }
-            // A payment that is backdated before a draw or a chargeback can settle the loan without any view showing it.
-            self.was_settled |=
-                matches!(operation.op, "repay" | "prepay") && operation.on < self.latest_draw_on;
             self.check(Some(operation));
             self.latest_event_on = self.latest_event_on.max(operation.on);
         }
@@ -137,6 +123,8 @@ impl CheckedLoan {
 
     fn check(&mut self, operation: Option<&Operation>) {
         let after = self.scenario.observe().unwrap();
+        let is_owed = after.view.outstanding.principal.is_positive();
+        self.was_settled |= is_owed && advance::was_repaid(&after);
         let (product, latest_event_on) = (&self.scenario.product, self.latest_event_on);
         let transition = Transition {
             product,
@@ -262,7 +250,7 @@ fn invariants_hold_for_regression_seeds() {
         2_023_092, 2_024_766, 2_025_303, 3_000_771, 3_000_780, 3_003_898, 3_004_860, 3_006_395, 3_012_396,
         3_015_257, 3_101_997, 3_208_737, 3_216_397, 3_227_316, 3_230_134, 3_231_307, 3_233_726, 3_239_582,
         3_245_119, 3_249_782, 3_252_745, 3_258_107, 3_259_797, 3_260_957, 3_282_356, 3_291_153, 3_305_096,
-        3_309_211, 3_309_719, 3_316_359, 3_316_884, 3_525_204, 3_525_527, 3_526_401, 3_528_213,
+        3_309_211, 3_309_719, 3_316_359, 3_316_884, 3_525_204, 3_525_527, 3_526_401, 3_528_213, 3_617_215,
     ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
     }
