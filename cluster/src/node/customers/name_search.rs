@@ -1,4 +1,7 @@
 //! A shard's name index. Only the leader has one, in memory, and brings it up to date before each search.
+//!
+//! A new leader indexes every customer on the runtime that also sends Raft's heartbeats. It does so in short steps,
+//! because a pause would cause another election.
 
 use super::NodeCustomers;
 use super::key_ring::KeyRef;
@@ -14,7 +17,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The number of customers that are decrypted at a time.
-const BATCH_SIZE: usize = 2_000;
+const BATCH_SIZE: usize = 200;
 /// The delay before customers without a key are looked at again.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -46,6 +49,7 @@ impl ShardIndex {
     ) -> Result<(), ServeError> {
         for slot in records.changed_slots(&self.records) {
             self.note_changes(records, slot);
+            tokio::task::yield_now().await;
         }
         self.records = records.clone();
         if !self.without_key.is_empty() && self.retried_at.is_none_or(|time| time.elapsed() > RETRY_DELAY) {
@@ -97,7 +101,10 @@ impl NodeContext {
         if is_leader {
             return index.refresh(self, group, records).await;
         }
-        *index = ShardIndex::default();
+        let dropped = std::mem::take(&mut *index);
+        if !dropped.records.is_unused() {
+            tokio::task::spawn_blocking(move || drop(dropped));
+        }
         Ok(())
     }
 
