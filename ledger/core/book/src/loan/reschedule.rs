@@ -65,7 +65,10 @@ impl LoanLifecycle<'_> {
         let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
         // Principal that was paid on its due date stays paid on that date, as on an overdue instalment.
         let is_billed = |row: &Row| {
-            row.paid.principal.is_positive() || row.has_waived_debt() || self.is_period_closed(first, row)
+            row.paid.principal.is_positive()
+                || row.has_waived_debt()
+                || self.is_period_closed(first, row)
+                || self.is_marked_above_arrears(row, on)
         };
         let is_past = from < on || (from == on && row.is_some_and(is_billed));
         if keeps_past {

@@ -61,6 +61,12 @@ impl LoanLifecycle<'_> {
         }
     }
 
+    /// Returns whether a payment has lowered the days past due since a row's interest was marked. That interest
+    /// may be held although the loan accrues again, so it must not return to the accrual.
+    pub(super) fn is_marked_above_arrears(&self, row: &Row, on: Day) -> bool {
+        self.interest_marks.get(&row.key).is_some_and(|days| *days > self.days_in_default(on))
+    }
+
     /// Records that penalties of a row were waived.
     pub(super) fn record_waived_penalty(&mut self, key: u32, amount: Money) {
         if self.event_behaviour.suspends_income_until_paid()
