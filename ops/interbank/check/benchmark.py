@@ -188,7 +188,8 @@ def measure_rescreening(arguments: argparse.Namespace, start: Start) -> None:
     names = (" ".join([*rng.choices(given, k=rng.randint(1, 2)), rng.choice(family)]) for _ in range(arguments.customers))
     file.write_text("customer,name\n" + "".join(f"{number},{name}\n" for number, name in enumerate(names, 10**9)))
     command = [arguments.fen, "customer", "import", file, "--endpoint", ",".join(benchmark.cluster.addresses)]
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=2 * TIMEOUT_SECONDS)
+    print(f"importing {arguments.customers} customers, which takes much longer than the rescreening", flush=True)
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=12 * TIMEOUT_SECONDS)
     started = time.monotonic()
     benchmark.register_list(arguments.list_names)
     while (result := bank.get("/v1/screening/lists")["rescreening"])["customers"] != arguments.customers:
