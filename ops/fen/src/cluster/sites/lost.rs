@@ -92,7 +92,8 @@ pub(super) async fn list(
 impl Lost {
     async fn fetch(client: &Client, successor: &Client, feed: &str) -> Result<Self, Failure> {
         let (mut position, mut lost) = (feed.to_owned(), Self::default());
-        let (mut missing, mut expired) = (BTreeMap::new(), BTreeSet::new());
+        let (mut missing, mut expired, mut seen_accounts) =
+            (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
         loop {
             let page = client.lost(&position).await.map_err(failure)?;
             let transfers = page.transfers.iter().map(records::transfer).collect::<Result<Vec<_>, _>>();
@@ -104,8 +105,8 @@ impl Lost {
                 let absent = transfers.into_iter().zip(found).filter(|(_, found)| found.is_none());
                 missing.extend(absent.map(|(transfer, _)| (transfer.id, transfer)));
             }
-            let opened: Vec<_> =
-                page.accounts.iter().map(|id| AccountId::new(records::wide(Some(*id)))).collect();
+            let opened = page.accounts.iter().map(|id| AccountId::new(records::wide(Some(*id))));
+            let opened = accounts_to_reopen(opened, &mut seen_accounts);
             if !opened.is_empty() {
                 let found = successor.lookup_accounts(&opened).await.map_err(failure)?;
                 lost.accounts.extend(
@@ -191,6 +192,15 @@ impl Lost {
         lines.extend(summaries.map(|(number, label)| format!("{label}: {}", count(number))));
         lines.join("\n") + "\n"
     }
+}
+
+/// Omits clearing accounts, which the cluster opens by itself for the shards that it has, and repetitions: every shard
+/// opens its own part of a control account.
+fn accounts_to_reopen(
+    opened: impl IntoIterator<Item = AccountId>,
+    seen: &mut BTreeSet<AccountId>,
+) -> Vec<AccountId> {
+    opened.into_iter().filter(|id| !is_clearing(*id) && seen.insert(*id)).collect()
 }
 
 /// A shard split voids a reservation between customers that it separates, and holds the amount again under a derived id. Removes both
@@ -318,6 +328,14 @@ mod tests {
         assert_eq!(json["payments"].as_array().unwrap().len(), 2);
         assert_eq!(json["payments"][0]["flags"], json!(["post_pending_transfer"]));
         assert!(lost.text().contains("2 payments were lost"));
+    }
+
+    #[test]
+    fn accounts_are_listed_once_and_clearing_accounts_never() {
+        let (customer, seen) = (AccountId::new(1_001), &mut BTreeSet::new());
+        let clearing = clearing_account(1, 3, LedgerCode::new(156)).unwrap();
+        assert_eq!(accounts_to_reopen([clearing, customer, customer], seen), [customer]);
+        assert_eq!(accounts_to_reopen([customer, clearing], seen), []);
     }
 
     #[test]
