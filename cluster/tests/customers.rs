@@ -102,6 +102,29 @@ async fn init(cluster: &TestCluster, shards: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
+    let cluster = TestCluster::bootstrap(1, None).await;
+    via(&cluster, 0, |file| {
+        let text = "x".repeat(2_000);
+        let fill = |(customer, details): (u64, CustomerDetails)| {
+            let fields = [DetailField::Address, DetailField::Email, DetailField::Notes];
+            (customer, fields.into_iter().fold(details, |details, field| details.with(field, &text)))
+        };
+        file.change(customers_with_names(1..=200).into_iter().map(fill).collect()).unwrap();
+        // This request is small, but the records that it rewrites have 1.2 MB.
+        file.change((1..=200).map(|customer| field(customer, DetailField::Phone, "555")).collect()).unwrap();
+        for customer in 1..=200 {
+            let details = file.details(customer).unwrap().unwrap();
+            assert_eq!(
+                [DetailField::Phone, DetailField::Notes].map(|field| details.get(field)),
+                ["555", &text]
+            );
+        }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     let mut cluster = TestCluster::bootstrap(1, None).await;
     let key = via(&cluster, 0, |file| {

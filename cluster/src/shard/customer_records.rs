@@ -200,6 +200,22 @@ impl CustomerRecords {
         self.slots().chain(other.slots()).filter(|slot| !is_shared(slot)).collect()
     }
 
+    /// Returns the records of a slot that another clone lacks, has in addition or has in another version.
+    pub(crate) fn changed_records(&self, other: &Self, slot: Slot) -> Vec<RecordId> {
+        let (mut changed, mut others) = (Vec::new(), other.in_slot(slot).peekable());
+        for (id, record) in self.in_slot(slot) {
+            while let Some((removed, _)) = others.next_if(|(other_id, _)| *other_id < id) {
+                changed.push(removed);
+            }
+            let counterpart = others.next_if(|(other_id, _)| *other_id == id);
+            if counterpart.is_none_or(|(_, counterpart)| counterpart.version != record.version) {
+                changed.push(id);
+            }
+        }
+        changed.extend(others.map(|(removed, _)| removed));
+        changed
+    }
+
     /// Applies a command, unless it was applied before. Returns `false` on a version conflict.
     pub(crate) fn apply(&mut self, command: RecordsCommand) -> bool {
         if self.has_applied(command.id) {

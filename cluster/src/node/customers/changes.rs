@@ -7,7 +7,7 @@
 use super::key_ring::{StoredKey, entry_id};
 use super::protocol;
 use crate::clock::ProposalClock as _;
-use crate::entry_batch::PackedCommand;
+use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
@@ -64,12 +64,13 @@ pub(super) fn missing_name(customer: u64) -> ServeError {
 }
 
 impl NodeContext {
+    /// Serves a `LeaderRequest::Change`.
     pub(super) async fn change_records(
         self: &Arc<Self>,
         group: GroupId,
         id: u128,
         request: &CustomerRequest,
-    ) -> Result<CustomerReply, ServeError> {
+    ) -> Result<Option<CustomerReply>, ServeError> {
         let state = self.customers.leader_state(group);
         let changing = state.changing.lock().await;
         let view = self.leader_view(group).await?;
@@ -93,16 +94,19 @@ impl NodeContext {
                 | CustomerRequest::Read(_)
                 | CustomerRequest::Copy(_) => return Err(protocol::malformed()),
             };
+            if plan.command.writes.len() > 1 && plan.command.encode().len() > BODY_BYTES_MAX {
+                return Ok(None);
+            }
             plan.command.id = id;
             self.commit_records(group, plan).await?;
         }
         drop(changing);
         let CustomerRequest::Erase(customer) = request else {
-            return Ok(CustomerReply::Done { missing: Vec::new() });
+            return Ok(Some(CustomerReply::Done { missing: Vec::new() }));
         };
         let records = self.replica_view(group).await?.records;
         let version = records.get(RecordId::details(*customer)).map_or(0, |record| record.erased_version);
-        Ok(CustomerReply::Done { missing: self.destroy_keys(group, *customer, version).await })
+        Ok(Some(CustomerReply::Done { missing: self.destroy_keys(group, *customer, version).await }))
     }
 
     /// Returns the current time as a version, in the scale of the local files and their backups.

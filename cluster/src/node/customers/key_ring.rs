@@ -159,6 +159,34 @@ impl KeyRing {
         live.map(|(id, record)| KeyRef::of(id, record)).filter(|key| self.get(*key).is_none()).collect()
     }
 
+    /// Destroys the obsolete keys of these slots, and returns the slots that lack keys.
+    ///
+    /// An import changes every slot again and again, so records and keys are compared in one pass, without
+    /// lookups or hashing.
+    pub(super) fn reconcile(
+        &mut self,
+        records: &CustomerRecords,
+        slots: BTreeSet<Slot>,
+    ) -> io::Result<BTreeSet<Slot>> {
+        let (mut with_unused_keys, mut incomplete) = (BTreeSet::new(), BTreeSet::new());
+        for slot in slots {
+            let mut keys = self.slots.get(&slot).into_iter().flat_map(BTreeMap::keys).peekable();
+            for (id, record) in records.in_slot(slot) {
+                let mut lacks_key = !record.is_erased();
+                while let Some(key) = keys.next_if(|key| key.record <= id) {
+                    if !record.is_erased() && *key == KeyRef::of(id, record) {
+                        lacks_key = false;
+                    } else if key.record == id {
+                        with_unused_keys.insert(slot);
+                    }
+                }
+                incomplete.extend(lacks_key.then_some(slot));
+            }
+        }
+        self.destroy(with_unused_keys, |key| key.is_obsolete(records))?;
+        Ok(incomplete)
+    }
+
     pub(super) fn take_changed(&mut self) -> BTreeSet<Slot> {
         std::mem::take(&mut self.changed)
     }

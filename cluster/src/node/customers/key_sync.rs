@@ -72,13 +72,8 @@ impl KeySync {
         if self.unchecked.is_empty() {
             return Ok(());
         }
-        let (records, mut slots) = (self.seen.clone(), self.unchecked.clone());
-        let checking = context.customers.with_keys(move |ring| {
-            ring.destroy(slots.iter().copied(), |key| key.is_obsolete(&records))?;
-            slots.retain(|slot| !ring.missing(&records, *slot).is_empty());
-            Ok(slots)
-        });
-        let incomplete = checking.await?;
+        let (records, slots) = (self.seen.clone(), self.unchecked.clone());
+        let incomplete = context.customers.with_keys(move |ring| ring.reconcile(&records, slots)).await?;
         self.unchecked.clear();
         if !incomplete.is_empty() {
             (self.next_fetch, self.fetch_delay) = (None, Duration::ZERO);

@@ -35,10 +35,8 @@ pub(super) struct ShardIndex {
 
 impl ShardIndex {
     fn note_changes(&mut self, records: &CustomerRecords, slot: Slot) {
-        let all = records.in_slot(slot).chain(self.records.in_slot(slot)).map(|(id, _)| id);
-        let changed =
-            all.filter(|id| id.payment.is_none() && records.version(*id) != self.records.version(*id));
-        self.pending.extend(changed.map(|id| id.customer));
+        let changed = records.changed_records(&self.records, slot).into_iter();
+        self.pending.extend(changed.filter(|id| id.payment.is_none()).map(|id| id.customer));
     }
 
     async fn refresh(

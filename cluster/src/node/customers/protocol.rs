@@ -20,7 +20,8 @@ pub(super) const CHUNK_BYTES: usize = 256 << 10;
 pub(super) enum LeaderRequest {
     /// Returns a `CustomerReply`. The sender expects the shard to serve this many slots.
     Query { request: CustomerRequest, slots: u32 },
-    /// Applies a change once, however often it is sent with this id. Returns a `CustomerReply`.
+    /// Applies a change once, however often it is sent with this id. Returns an `Option<CustomerReply>`, which is
+    /// `None` if nothing was changed because the request names several records that do not fit into one log entry.
     Change { id: u128, request: CustomerRequest },
     /// Returns an `EntryPage` with the first slots of this range. Its cursor is the next slot.
     Export { from: usize, to: usize },

@@ -32,8 +32,6 @@ use uuid::Uuid;
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// How long a query of all shards waits for the others once one has responded.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
-/// The maximum number of customers per command. Records of the maximum size still fit into a log entry.
-const CHANGES_MAX: usize = 32;
 /// Export cursors from this value on count slots; lower ones count the buckets of a local file.
 const SLOT_CURSORS: usize = 1 << 16;
 
@@ -56,6 +54,17 @@ async fn should_retry(is_busy: bool, deadline: Instant) -> bool {
 
 fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
     matches!(result, Err(ServeError::Busy))
+}
+
+/// Returns how many of the first changes go into one message: at least one, if there is any.
+fn chunk_length(changes: &[(u64, CustomerDetails)]) -> usize {
+    let mut bytes = 0;
+    let has_room = |change: &&(u64, CustomerDetails)| {
+        let is_full = bytes >= CHUNK_BYTES;
+        bytes += protocol::encode(change).len();
+        !is_full
+    };
+    changes.iter().take_while(has_room).count()
 }
 
 fn check_fields(details: &CustomerDetails) -> Result<(), ServeError> {
@@ -138,7 +147,9 @@ impl NodeContext {
             }
             CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
                 let group = shard_of(&directory, slot_of(customer))?;
-                self.request_customer_shard(group, &LeaderRequest::Change { id, request }, deadline).await
+                let request = LeaderRequest::Change { id, request };
+                let reply: Option<_> = self.request_customer_shard(group, &request, deadline).await?;
+                reply.ok_or_else(protocol::malformed)
             }
             CustomerRequest::Names(customers) => {
                 self.read_names(&directory, &customers, deadline).await.map(CustomerReply::Names)
@@ -379,18 +390,24 @@ impl NodeContext {
         mut changes: FieldChanges,
         deadline: Instant,
     ) -> Result<FieldChanges, ServeError> {
+        let mut count = chunk_length(&changes);
         while let Some((first, _)) = changes.first() {
-            let count = changes.len().min(CHANGES_MAX);
             // The same customers get the same idempotency key in every attempt.
             let id = id ^ (u128::from(*first) << 64) ^ count as u128;
             let request =
                 LeaderRequest::Change { id, request: CustomerRequest::Change(changes[..count].to_vec()) };
-            let result = self.request_customer_shard::<CustomerReply>(group, &request, deadline).await;
+            let result =
+                self.request_customer_shard::<Option<CustomerReply>>(group, &request, deadline).await;
             if is_busy(&result) {
                 break;
             }
-            result?;
-            changes.drain(..count);
+            if result?.is_some() {
+                changes.drain(..count);
+                count = chunk_length(&changes);
+            } else {
+                // A small change rewrites the whole record, whose size only the leader knows.
+                count = count.div_ceil(2);
+            }
         }
         Ok(changes)
     }
