@@ -287,6 +287,8 @@ impl<'a> LoanLifecycle<'a> {
         self.accrue_late_charges_to(on);
         self.reprice_on_balance(on);
         self.event_behaviour = behaviours.of(event.sequence).max(self.contract.behaviour);
+        // A sale fixes the accrued interest as it is posted at that time.
+        self.posting_behaviour = self.posting_behaviour.max(self.event_behaviour);
         self.fix_instalments_before(on);
         self.mark_unpaid_rows(on);
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
