@@ -20,8 +20,9 @@ pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
 
 fn quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
     let (voters, healthy) = (group.voters.len(), status.healthy_voters(group));
-    let state = match healthy.checked_sub(voters / 2 + 1).filter(|_| status.commits(group)) {
+    let state = match healthy.checked_sub(voters / 2 + 1) {
         None => "LOST",
+        Some(_) if !status.commits(group) => "STALLED",
         Some(0) if voters > 1 => "at risk",
         Some(_) => "ok",
     };
