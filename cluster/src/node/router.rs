@@ -388,11 +388,10 @@ impl Router {
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
         // A replica that has not joined its group yet would never learn of a leader.
-        let Some(proposer) = self.proposer(group).filter(|proposer| proposer.group().status().term > 0)
-        else {
+        let replica = self.proposer(group).map(|proposer| (proposer.group().status().term, proposer));
+        let Some((term, proposer)) = replica.filter(|(term, _)| *term > 0) else {
             return self.request_node(target, group, request).await;
         };
-        let term = proposer.group().status().term;
         let later_leader = async {
             loop {
                 tokio::time::sleep(LEADER_POLL_INTERVAL).await;
