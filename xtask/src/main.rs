@@ -98,6 +98,8 @@ const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEAT
 const LINT: &[CargoStep] = &[
     step(&["fmt", "--all", "--check"]),
     step(&["clippy", "--locked", "--workspace", "--all-targets", CI_FEATURES, "--", "--deny", "warnings"]),
+    // The workspace always enables the default features, which an embedding program can turn off.
+    step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
 ];
 
 /// The programs that have their own API docs: those whose package has no library of the same name.
@@ -161,10 +163,13 @@ fn rustdoc_wrapper() -> PathBuf {
 fn install() -> Result<(), ExitCode> {
     install_kafka_client()?;
     install_browser()?;
-    // The checks of the systemd units, the Helm chart and the ISO 20022 messages run these programs.
-    for (program, package) in
-        [("systemd-analyze", "systemd"), ("openssl", "openssl"), ("xmllint", "libxml2-utils")]
-    {
+    // The checks of the systemd units, the Helm chart, the ISO 20022 messages and the drill run these programs.
+    for (program, package) in [
+        ("systemd-analyze", "systemd"),
+        ("openssl", "openssl"),
+        ("xmllint", "libxml2-utils"),
+        ("ip", "iproute2"),
+    ] {
         if command(program).arg("--help").output().is_err() {
             install_packages(&[package])?;
         }

@@ -30,8 +30,8 @@ impl Lookup {
         _kind: IndexKind,
         _key: u128,
         _is_reversed: bool,
-    ) -> Result<KeyPlaces<'_>, BrokenIndex> {
-        Ok(KeyPlaces { _lookup: PhantomData })
+    ) -> Result<KeyPositions<'_>, BrokenIndex> {
+        Ok(KeyPositions { _lookup: PhantomData })
     }
 
     /// Does nothing.
@@ -50,11 +50,11 @@ impl Lookup {
 
 /// See [`Lookup::find`].
 #[derive(Debug)]
-pub struct KeyPlaces<'a> {
+pub struct KeyPositions<'a> {
     _lookup: PhantomData<&'a Lookup>,
 }
 
-impl KeyPlaces<'_> {
+impl KeyPositions<'_> {
     /// Returns zero: no position is covered.
     pub fn covered(&self) -> u64 {
         0
@@ -66,7 +66,7 @@ impl KeyPlaces<'_> {
     }
 }
 
-impl Iterator for KeyPlaces<'_> {
+impl Iterator for KeyPositions<'_> {
     type Item = Result<Vec<u64>, BrokenIndex>;
 
     fn next(&mut self) -> Option<Self::Item> {
