@@ -64,7 +64,6 @@ class Benchmark:
         transfer = writer.transfer(incoming, "4711", "%(name)s").replace("Åsa Öberg &amp; Söhne".encode(), b"%(payer)s")
         self.transfer = re.sub(rb"(<AccptncDtTm>)[^<]+", rb"\1%(time)s", transfer)
         self.confirmation, self.settlement = (writer.status(item, SCHEME.settled) for item in (incoming, outgoing))
-        self.names = [generated_name(self.rng).encode() for _ in range(10_007)]
 
     def respond(self, template: bytes) -> list[bytes]:
         """Confirms each message from the bank, and returns the transaction ids."""
@@ -110,6 +109,8 @@ class Benchmark:
 
     def incoming(self, label: str, count: int, rate: float | None = None) -> tuple[float, list[float]]:
         """Returns the throughput and the sorted latencies in ms. Without a rate, it keeps `IN_FLIGHT_MAX` payments open."""
+        # New names for every payment, so that the screening's cache of words does not flatter the result.
+        parties = [{role: generated_name(self.rng).encode() for role in (b"name", b"payer")} for _ in range(count)]
         start, sent = time.monotonic(), 0
         due: dict[bytes, float] = {}
         latencies: list[float] = []
@@ -119,8 +120,7 @@ class Benchmark:
             for number in range(sent, min(limit, count)):
                 transaction_id = f"{self.bank.port}-{label}-{number}".encode()
                 due[transaction_id] = start + number / rate if rate else now
-                names = {b"name": self.names[number % len(self.names)], b"payer": self.names[(number + 5000) % len(self.names)]}
-                fields = {b"id": transaction_id, b"account": self.accounts[number % ACCOUNTS], b"time": accepted, **names}
+                fields = {b"id": transaction_id, b"account": self.accounts[number % ACCOUNTS], b"time": accepted, **parties[number]}
                 self.bank.transport.send(self.transfer % fields)
                 sent += 1
             answered = self.respond(self.confirmation)
@@ -188,8 +188,10 @@ def measure_rescreening(arguments: argparse.Namespace, start: Start) -> None:
     names = (" ".join([*rng.choices(given, k=rng.randint(1, 2)), rng.choice(family)]) for _ in range(arguments.customers))
     file.write_text("customer,name\n" + "".join(f"{number},{name}\n" for number, name in enumerate(names, 10**9)))
     command = [arguments.fen, "customer", "import", file, "--endpoint", ",".join(benchmark.cluster.addresses)]
-    print(f"importing {arguments.customers} customers, which takes much longer than the rescreening", flush=True)
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=12 * TIMEOUT_SECONDS)
+    print(f"importing {arguments.customers} customers", flush=True)
+    started = time.monotonic()
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=2 * TIMEOUT_SECONDS)
+    print(f"imported in {time.monotonic() - started:.0f} s", flush=True)
     started = time.monotonic()
     benchmark.register_list(arguments.list_names)
     while (result := bank.get("/v1/screening/lists")["rescreening"])["customers"] != arguments.customers:

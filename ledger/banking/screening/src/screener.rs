@@ -6,6 +6,7 @@ use crate::matcher::{MATCH_SCORE, SCORE_MAX, score};
 use crate::name::Name;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
 
 /// The decision on a name, from the least to the most severe.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
@@ -54,6 +55,8 @@ pub struct Screener {
     lists: Vec<SanctionsList>,
     names: Vec<IndexedName>,
     index: NameIndex,
+    /// Memory of finished searches. A new one would clear a table with a row for each listed name.
+    idle_memory: Mutex<Vec<SearchMemory>>,
 }
 
 impl Screener {
@@ -75,7 +78,7 @@ impl Screener {
             }
         }
         let index = NameIndex::new(names.iter().map(|indexed| &indexed.name));
-        Ok(Self { lists, names, index })
+        Ok(Self { lists, names, index, idle_memory: Mutex::default() })
     }
 
     /// Returns the lists. Their hashes identify the input of every decision.
@@ -85,10 +88,14 @@ impl Screener {
 
     /// Screens a name.
     pub fn screen(&self, text: &str) -> ScreeningResult {
-        self.screen_with(text, &mut SearchMemory::default())
+        let idle = || self.idle_memory.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut memory = idle().pop().unwrap_or_default();
+        let result = self.screen_with(text, &mut memory);
+        idle().push(memory);
+        result
     }
 
-    /// Screens many names. This is faster than [`screen`](Self::screen), because each word is looked up only once.
+    /// Screens many names, with a cache of their words that is freed at the end.
     pub fn screen_all<'a>(
         &self,
         texts: impl IntoIterator<Item = &'a str>,
