@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 /// A process is idle while it uses at most this much CPU time and writes at most this much per interval.
 const IDLE_CPU_MAX: Duration = Duration::from_millis(20);
-const IDLE_BYTES_MAX: u64 = 1 << 20;
+const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 const IDLE_DURATION: Duration = Duration::from_secs(1);
 const BACKGROUND_TIMEOUT: Duration = Duration::from_mins(2);
@@ -138,7 +138,7 @@ pub fn wait_for_background_work(processes: u32, usage: impl Fn() -> Usage) -> (D
         std::thread::sleep(IDLE_POLL_INTERVAL);
         let now = usage();
         let is_busy = now.cpu.saturating_sub(previous.cpu) > IDLE_CPU_MAX * processes
-            || now.written.saturating_sub(previous.written) > IDLE_BYTES_MAX;
+            || now.written.saturating_sub(previous.written) > IDLE_WRITTEN_BYTES_MAX;
         if is_busy {
             (busy_until, settled) = (Instant::now(), now);
         }

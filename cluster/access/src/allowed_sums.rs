@@ -111,7 +111,7 @@ struct AllowedCommand {
 
 /// One person's totals and recent commands for the day.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
-struct AllowedDay {
+struct DailyLimitUsage {
     sums: Vec<DaySum>,
     commands: Vec<AllowedCommand>,
 }
@@ -121,7 +121,7 @@ struct AllowedDay {
 #[serde(default)]
 pub struct AllowedSums {
     day: i32,
-    of: BTreeMap<Principal, AllowedDay>,
+    of: BTreeMap<Principal, DailyLimitUsage>,
 }
 
 impl AllowedSums {
@@ -150,7 +150,7 @@ impl AllowedSums {
         let person_day = self
             .of
             .entry(person.clone())
-            .or_insert_with(|| AllowedDay { sums: local_totals(person), commands: Vec::new() });
+            .or_insert_with(|| DailyLimitUsage { sums: local_totals(person), commands: Vec::new() });
         let outcome = match order {
             SumCommand::Allow { command, known, amounts, .. } => person_day.allow(command, &known, &amounts),
             SumCommand::Return { command, amounts, .. } => person_day.return_amounts(&command, &amounts),
@@ -159,7 +159,7 @@ impl AllowedSums {
     }
 }
 
-impl AllowedDay {
+impl DailyLimitUsage {
     fn allow(&mut self, command: String, known: &[DaySum], amounts: &[DaySum]) -> SumOutcome {
         if self.commands.iter().any(|allowed| allowed.command == command && !allowed.is_returned) {
             return SumOutcome::Before;

@@ -148,7 +148,7 @@ impl ShardGrants {
         self.kept.is_closed |= update.is_closed;
         self.kept.version = update.version;
         if update.is_last && self.kept.shard != shard {
-            // Amounts copied with another shard's ledger were moved on that shard.
+            // This state was copied from another shard. Its daily totals belong to that shard, so reset them.
             (self.kept.shard, self.kept.moved) = (shard, DaySums::default());
             self.kept.allowed = AllowedSums::default();
         }

@@ -246,7 +246,7 @@ fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<D
     let reason = match probes.first() {
         Some(_) if probes.iter().any(|probes| probes.fault.is_empty()) => return None,
         Some(first) => first.fault.clone(),
-        // Nodes of earlier releases do not probe.
+        // Nodes of earlier releases do not report whether a group can commit, so check for a leader instead.
         None if group.leader == 0 => "it has no leader".to_owned(),
         None => return None,
     };

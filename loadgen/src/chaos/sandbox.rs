@@ -87,7 +87,7 @@ impl NodeNetwork {
         let holder = Self(holder.map_err(|error| LoadError::Process(format!("unshare: {error}")))?);
         let (own_namespace, deadline) =
             (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + TIMEOUT);
-        while std::fs::read_link(holder.path()).ok() == own_namespace {
+        while std::fs::read_link(holder.namespace_path()).ok() == own_namespace {
             if Instant::now() > deadline {
                 return Err(LoadError::Process("unshare: timed out creating a network namespace".to_owned()));
             }
@@ -96,13 +96,13 @@ impl NodeNetwork {
         Ok(holder)
     }
 
-    fn path(&self) -> String {
+    fn namespace_path(&self) -> String {
         format!("/proc/{}/ns/net", self.0.id())
     }
 
     /// Returns the command prefix that runs a program in this namespace.
     fn command_prefix(&self) -> Vec<String> {
-        vec!["nsenter".to_owned(), format!("--net={}", self.path()), "--".to_owned()]
+        vec!["nsenter".to_owned(), format!("--net={}", self.namespace_path()), "--".to_owned()]
     }
 
     fn run(&self, command_prefix: &[&str]) -> LoadResult<()> {

@@ -50,7 +50,7 @@ const BASELINE_DURATION: Duration = Duration::from_secs(5);
 
 /// The ledger counts as idle once it writes fewer than this many bytes per interval. The wait is bounded,
 /// because a cluster always writes something.
-const IDLE_BYTES_MAX: u64 = 1 << 20;
+const IDLE_WRITTEN_BYTES_MAX: u64 = 1 << 20;
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -293,7 +293,7 @@ impl FileBench<'_> {
         while started.elapsed() < IDLE_TIMEOUT {
             std::thread::sleep(IDLE_INTERVAL);
             let before = std::mem::replace(&mut written, self.site.usage().written);
-            if written.saturating_sub(before) < IDLE_BYTES_MAX {
+            if written.saturating_sub(before) < IDLE_WRITTEN_BYTES_MAX {
                 return;
             }
             self.reporter.done(IDLE_INTERVAL.as_secs());

@@ -402,7 +402,7 @@ fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value
     };
     let seconds = started.elapsed().as_secs_f64();
     let text = if json {
-        output::run_json(&current, outcome.as_ref(), seconds, moved)
+        output::format_run_as_json(&current, outcome.as_ref(), seconds, moved)
     } else {
         output::run_text(&current, outcome.as_ref(), seconds, &bank.arguments)
     };

@@ -197,6 +197,6 @@ impl<'b> LineDecider<'b> {
         } else {
             output::format_decision(&decision, case, number, self.credit.decider(), &recorded)
         };
-        Ok(Ok((output_text, recorded.is_complete())))
+        Ok(Ok((output_text, recorded.is_fully_executed())))
     }
 }

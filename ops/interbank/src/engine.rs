@@ -28,7 +28,7 @@ use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::{self, reason};
 use crate::ledger::{PostingResult, SchemeLedger};
-use crate::machine::{Announcement, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, step};
+use crate::machine::{PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PhaseMessage, step};
 use crate::payment::{PaymentReason, PaymentRecord, now_ms};
 use crate::position::PositionLimit;
 use crate::scheme;
@@ -233,9 +233,9 @@ impl PaymentEngine {
         if state.has_moved() && !before.has_moved() {
             edit.staged.writes.push(StoreTable::Unreconciled.put(&payment.id.bytes(), Vec::new()));
         }
-        let Some(announcement) = state.announcement() else { return true };
+        let Some(message) = state.message_to_send() else { return true };
         payment.sent_ms = payment.changed_ms;
-        if announcement != Announcement::Payment {
+        if message != PhaseMessage::Payment {
             self.answer(edit);
         } else if let Err(error) = self.send_payment(edit) {
             edit.payment.state = before;

@@ -17,7 +17,7 @@
 //! **Contract with the engine.**
 //! - A state is durable before its [`action`](PaymentState::action) runs. Actions are idempotent and run again
 //!   after a restart; the result is the next event.
-//! - The [`announcement`](PaymentState::announcement) of a phase is stored atomically with the state, and
+//! - The [message](PaymentState::message_to_send) of a phase is stored atomically with the state, and
 //!   delivered at least once.
 //! - Other events are applied only to a state without an action.
 //!
@@ -188,7 +188,7 @@ pub enum PaymentAction {
 
 /// A message that is sent on entering a phase.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum Announcement {
+pub enum PhaseMessage {
     /// The credit transfer or return itself.
     Payment,
     /// A positive answer to an incoming payment.
@@ -247,13 +247,13 @@ impl PaymentState {
     }
 
     /// Returns the message that is sent on entering this state's phase.
-    pub const fn announcement(self) -> Option<Announcement> {
+    pub const fn message_to_send(self) -> Option<PhaseMessage> {
         if matches!(self.phase, PaymentPhase::Sent) {
-            Some(Announcement::Payment)
+            Some(PhaseMessage::Payment)
         } else if matches!(self.phase, PaymentPhase::Accepted) {
-            Some(Announcement::Acceptance)
+            Some(PhaseMessage::Acceptance)
         } else if matches!(self.phase, PaymentPhase::Declined) {
-            Some(Announcement::Rejection)
+            Some(PhaseMessage::Rejection)
         } else {
             None
         }

@@ -12,7 +12,7 @@
 //! journal.
 
 use fen_interbank::machine::{
-    Announcement, CreditTarget, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState, step,
+    CreditTarget, PaymentAction, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState, PhaseMessage, step,
 };
 use stateright::{Checker, Model, Property};
 
@@ -104,7 +104,7 @@ struct World {
     payment: PaymentState,
     books: Books,
     /// The last message that the bank sent.
-    sent: Option<Announcement>,
+    sent: Option<PhaseMessage>,
     has_settled: bool,
     has_rejected: bool,
 }
@@ -139,7 +139,7 @@ impl LifeCycle {
     fn apply(&self, world: &mut World, event: PaymentEvent) {
         if let Some(next) = (self.step)(world.payment, event) {
             world.payment = next;
-            world.sent = next.announcement().or(world.sent);
+            world.sent = next.message_to_send().or(world.sent);
         }
     }
 
@@ -216,7 +216,7 @@ impl Model for LifeCycle {
             }
         }
         if self.house_knows(world) && !world.has_settled {
-            let is_agreed = matches!(world.sent, Some(Announcement::Payment | Announcement::Acceptance));
+            let is_agreed = matches!(world.sent, Some(PhaseMessage::Payment | PhaseMessage::Acceptance));
             actions
                 .extend((self.is_house_faulty || (is_agreed && !world.has_rejected)).then_some(Move::Settle));
             actions.push(Move::Reject);
@@ -241,7 +241,7 @@ impl Model for LifeCycle {
             }),
             Property::always("only the clearing house ends doubt", |_, world: &World| {
                 let is_promised =
-                    matches!(world.sent, Some(Announcement::Payment | Announcement::Acceptance));
+                    matches!(world.sent, Some(PhaseMessage::Payment | PhaseMessage::Acceptance));
                 !(is_promised && world.payment.is_rejected()) || world.has_rejected
             }),
             Property::always("the payer is not charged while reserved", |_, world: &World| {

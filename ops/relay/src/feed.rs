@@ -178,7 +178,7 @@ impl EventReader {
                 Ok(crossed) => break crossed,
                 Err(error) => {
                     self.status.set_cluster_error(Some(format!(
-                        "cannot read the balance of a marked account: {error}"
+                        "cannot read the balance of an account with a balance threshold: {error}"
                     )));
                     tokio::time::sleep(RETRY_DELAY).await;
                 }

@@ -89,8 +89,9 @@ impl ThresholdTracker {
             limit: 1,
         };
         let closing = self.client.statement(&request, "").await?.and_then(|(statement, _)| statement.closing);
-        let closing = closing
-            .ok_or(ClientError::Garbled("the statement of a marked account has no closing balance"))?;
+        let closing = closing.ok_or(ClientError::Garbled(
+            "the statement of an account with a balance threshold has no closing balance",
+        ))?;
         Ok(signed(closing.credits_posted) - signed(closing.debits_posted))
     }
 }

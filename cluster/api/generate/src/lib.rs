@@ -83,7 +83,7 @@ fn methods(protocol: &Path) -> Result<Vec<(String, String)>, GenerateError> {
 /// Gives each server method that release 0.3.0 lacks a default body, so that programs which implement that
 /// release's service traits still compile.
 fn with_default_methods(mut code: String) -> Result<String, GenerateError> {
-    const BODY: &str = r#" {
+    const UNIMPLEMENTED_METHOD_BODY: &str = r#" {
             drop(request);
             Err(tonic::Status::unimplemented("not implemented by this server"))
         }"#;
@@ -95,7 +95,7 @@ fn with_default_methods(mut code: String) -> Result<String, GenerateError> {
                 .find(marker.as_str())
                 .ok_or_else(|| format!("the generated code lacks `{marker}`"))?;
         }
-        code.replace_range(end..=end, BODY);
+        code.replace_range(end..=end, UNIMPLEMENTED_METHOD_BODY);
     }
     Ok(code)
 }

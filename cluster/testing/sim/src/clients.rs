@@ -116,7 +116,7 @@ impl ClientContext {
 
     /// Records balance reads. `caller` is the calling principal if grants are enforced; accounts outside its
     /// role's scope are reported as not found.
-    fn record_readings(
+    fn record_balance_reads(
         &self,
         ids: &[AccountId],
         requested_ms: u64,
@@ -333,7 +333,7 @@ impl SimClient {
                 async move { endpoint.gateway.look_up(message).await }
             })
             .await;
-        self.context.record_readings(&ids, requested_ms, reply, self.principal.as_ref());
+        self.context.record_balance_reads(&ids, requested_ms, reply, self.principal.as_ref());
     }
 
     /// Reads from all nodes at once, without retries. This exposes a deposed leader that still serves reads
@@ -353,7 +353,7 @@ impl SimClient {
                         response = tokio::time::timeout(BROADCAST_READ_TIMEOUT, endpoint.gateway.look_up(ids_message(&ids))) => response,
                     };
                     if let Ok(Ok(reply)) = response {
-                        context.record_readings(&ids, requested_ms, reply, None);
+                        context.record_balance_reads(&ids, requested_ms, reply, None);
                     }
                 })
             })

@@ -68,7 +68,7 @@ pub const MARKS: &[&str] = &[
     "payment file interrupted",
     "payment file completed",
     "payer's role revoked",
-    "payment for a receivable rejected",
+    "receivable assignment failed because its payment was rejected",
     "pulse advanced the clock",
     "replica moved",
     "cross-shard reservation expired",

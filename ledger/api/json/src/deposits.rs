@@ -118,7 +118,7 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
         posting: posting.unwrap_or(Posting { every: PostingEvery::End, last_day: None, booked: None }),
         rounding,
         whole_units: fields
-            .optional("whole_units", |json, path| whole_units(json, path, currency))?
+            .optional("whole_units", |json, path| parse_interest_bearing_unit(json, path, currency))?
             .flatten(),
         overdraft,
         withholding: taxes.next(),
@@ -279,7 +279,11 @@ fn rounding(
 }
 
 /// Parses the unit whose whole multiples earn interest: an amount, or `true` for one major unit.
-fn whole_units(json: &Json, path: &Path, currency: Currency) -> Result<Option<Money>, FieldError> {
+fn parse_interest_bearing_unit(
+    json: &Json,
+    path: &Path,
+    currency: Currency,
+) -> Result<Option<Money>, FieldError> {
     match json {
         Json::Boolean(false) => Ok(None),
         Json::Boolean(true) => Ok(Money::parse("1", currency.decimals())),

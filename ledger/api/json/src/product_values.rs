@@ -9,15 +9,15 @@ use serde_json::Value;
 
 /// Reads a loan product from the fields of `put_product`.
 pub fn read_product(fields: &Value) -> Result<Product, FieldError> {
-    read_one(fields, |json| products(json, &[]))
+    read_single_product(fields, |json| products(json, &[]))
 }
 
 /// Reads a deposit product from the fields of `put_deposit_product`.
 pub fn read_deposit_product(fields: &Value) -> Result<DepositProduct, FieldError> {
-    read_one(fields, |json| deposit_products(json, &[]))
+    read_single_product(fields, |json| deposit_products(json, &[]))
 }
 
-fn read_one<T>(
+fn read_single_product<T>(
     value: &Value,
     read: impl FnOnce(&Json) -> Result<Vec<T>, FieldError>,
 ) -> Result<T, FieldError> {

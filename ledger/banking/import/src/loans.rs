@@ -103,7 +103,7 @@ impl RejectedLoan {
 }
 
 impl LoanImportSummary {
-    fn refuse(&mut self, loan: &Loan, step: &str, status: String) {
+    fn record_rejection(&mut self, loan: &Loan, step: &str, status: String) {
         self.rejected_count += 1;
         if self.rejected.len() < LISTED_MAX {
             let loan = format!("line {}: loan {}: {step}", loan.line, loan.key);
@@ -285,7 +285,7 @@ impl LoanMigration<'_> {
                 "created" => self.summary.loans += 1,
                 "exists" => self.summary.present += 1,
                 _ => {
-                    self.summary.refuse(loan, "", status);
+                    self.summary.record_rejection(loan, "", status);
                     continue;
                 }
             }
@@ -345,7 +345,7 @@ impl LoanMigration<'_> {
     fn record_failures<'l>(&mut self, statuses: impl Iterator<Item = (&'l Loan, String)>, step: &str) {
         for (loan, status) in statuses.filter(|(_, status)| !matches!(status.as_str(), "created" | "exists"))
         {
-            self.summary.refuse(loan, &format!("{step}: "), status);
+            self.summary.record_rejection(loan, &format!("{step}: "), status);
         }
     }
 }

@@ -125,7 +125,7 @@ impl<'a> BatchPoster<'a> {
             skip,
             seen: 0,
             timestamps: TimestampGenerator::new(ledger.booked_until()?),
-            day_field: DayField::free_in(&mapping.user_data),
+            day_field: DayField::smallest_unused(&mapping.user_data),
             opened: HashSet::new(),
             account_names: HashMap::new(),
             accounts: Vec::new(),

@@ -81,13 +81,13 @@ pub(crate) enum DayField {
     Long,
     /// `user_data_128`
     Wide,
-    /// The mapping uses all three.
+    /// No field is available: the mapping uses all three user data fields.
     None,
 }
 
 impl DayField {
     /// Returns the smallest field that a mapping leaves free.
-    pub(crate) fn free_in(rule: &UserDataRule) -> Self {
+    pub(crate) fn smallest_unused(rule: &UserDataRule) -> Self {
         match (&rule.short, &rule.long, &rule.wide) {
             (None, _, _) => Self::Short,
             (Some(_), None, _) => Self::Long,

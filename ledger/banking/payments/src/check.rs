@@ -134,7 +134,7 @@ impl FileValidator {
         if self.items > ITEMS_MAX {
             return Err(FileError::format("", format!("more than {ITEMS_MAX} items")).help("split the file"));
         }
-        if let Some(name) = item.name() {
+        if let Some(name) = item.id_in_file() {
             let full_key_hash = full_hash(name, item, &self.block.id);
             let pushed =
                 self.id_hashes.push(hash(name)).and_then(|()| self.full_key_hashes.push(full_key_hash));

@@ -40,7 +40,7 @@ impl FileIds {
 
     /// Returns an item's id in the ledger.
     pub fn item(&self, item: &Item, position: u64) -> u128 {
-        let name = match (item.name(), &item.disambiguator) {
+        let name = match (item.id_in_file(), &item.disambiguator) {
             (Some(name), None) => return Uuid::new_v5(&self.key, name.as_bytes()).as_u128(),
             (Some(name), Some(discriminator)) => format!("{name}\0{discriminator}"),
             (None, _) => format!("\0item {position}"),

@@ -193,7 +193,7 @@ pub struct Item {
 impl Item {
     /// Returns the item's identifier within its file: the end-to-end id, otherwise the instruction id,
     /// otherwise `None`.
-    pub fn name(&self) -> Option<&str> {
+    pub fn id_in_file(&self) -> Option<&str> {
         let has_end_to_end_id = !self.end_to_end_id.is_empty() && self.end_to_end_id != "NOTPROVIDED";
         if has_end_to_end_id {
             return Some(&self.end_to_end_id);

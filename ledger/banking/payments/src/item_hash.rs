@@ -19,5 +19,5 @@ pub(crate) fn full_hash(name: &str, item: &Item, block: &str) -> u64 {
 
 /// Returns the instruction id, unless it already serves as the item's identifier.
 pub(crate) fn instruction(item: &Item) -> &str {
-    if item.name() == Some(item.end_to_end_id.as_str()) { &item.instruction_id } else { "" }
+    if item.id_in_file() == Some(item.end_to_end_id.as_str()) { &item.instruction_id } else { "" }
 }

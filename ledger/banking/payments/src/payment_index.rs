@@ -51,7 +51,7 @@ impl IndexedPayment {
             Operation::Transfer if matches!(format, Format::DirectDebit(_)) => (item.credit, item.debit),
             Operation::Transfer | Operation::Disburse => (item.credit, 0),
         };
-        let name = item.name().map_or_else(|| format!("\0{}", item.amount), normalize_id);
+        let name = item.id_in_file().map_or_else(|| format!("\0{}", item.amount), normalize_id);
         let key = format!("{name}\0{}\0{payee:?}\0{}", item.operation.name(), item.ledger);
         let (hash, _) = Uuid::new_v5(&NAMESPACE, key.as_bytes()).as_u64_pair();
         Self {
@@ -59,7 +59,7 @@ impl IndexedPayment {
             amount: u64::try_from(item.amount).unwrap_or(u64::MAX),
             position: u32::try_from(position).unwrap_or(u32::MAX),
             on: item.on.map(Day::number),
-            has_id: item.name().is_some(),
+            has_id: item.id_in_file().is_some(),
         }
     }
 

@@ -45,13 +45,13 @@ named! {
         /// DS02
         Cancelled = 18, "DS02", "the file was cancelled before this item";
         /// FF01
-        FormatInvalid = 19, "FF01", "the file is not of its format";
+        FormatInvalid = 19, "FF01", "the file format is invalid";
         /// MS03
         NotSpecified = 20, "MS03", "rejected earlier; the original reason was not stored";
         /// TM01
         CutOffPassed = 21, "TM01", "it came after the cut-off";
         /// NARR
-        Narrative = 22, "NARR", "as told";
+        Narrative = 22, "NARR", "see the additional information";
         /// ED05
         SettlementFailed = 23, "ED05", "another item of an all-or-nothing file was rejected";
         /// The code list has nothing for loans, so this uses "invalid structured creditor reference".

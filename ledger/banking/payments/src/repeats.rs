@@ -227,7 +227,7 @@ fn build_report(
     let mut duplicates =
         Duplicates { count: positions.len() as u64, changed, positions, ..Duplicates::default() };
     while let Some((position, item)) = items.next()? {
-        let id = || item.name().unwrap_or(&item.end_to_end_id).to_owned();
+        let id = || item.id_in_file().unwrap_or(&item.end_to_end_id).to_owned();
         let (amount, ledger, item_number) = (item.specified_amount(), item.ledger, position + 1);
         match found.binary_search_by_key(&position, |duplicate| duplicate.position) {
             Ok(index) if duplicates.samples.len() < LISTED_ERRORS_MAX => {

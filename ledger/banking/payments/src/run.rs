@@ -301,7 +301,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Adds an item to the chunk, unless it already has an outcome.
     fn item(&mut self, item: Item, position: u64) -> Result<(), RunError> {
         let previous = self.spool.get(position)?;
-        let is_duplicate = item.name().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
+        let is_duplicate = item.id_in_file().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
             self.job.duplicates.contains(&hash(name)) && !self.seen_duplicates.insert(name.to_owned())
         });
         let is_already_held = self.pass == ItemPass::Hold && previous.status == ItemStatus::Held;

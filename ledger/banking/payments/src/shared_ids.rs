@@ -44,7 +44,7 @@ impl<S: ItemSource> Disambiguator<S> {
     }
 
     fn item(&mut self, item: &mut Item) {
-        let Some(name) = item.name().map(str::to_owned) else { return };
+        let Some(name) = item.id_in_file().map(str::to_owned) else { return };
         if !self.shared.names.contains(&hash(&name)) {
             return;
         }

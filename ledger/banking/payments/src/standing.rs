@@ -71,7 +71,7 @@ pub fn register(
             text_writer.append(&element, format)?;
             continue;
         };
-        let name = item.name().unwrap_or_default();
+        let name = item.id_in_file().unwrap_or_default();
         let mut requested = match instruction(item, recurrence, rules, today) {
             Ok(requested) => requested,
             Err(reason) => {
@@ -143,7 +143,7 @@ fn instruction(
     }
     let is_transfer = item.operation == Operation::Transfer;
     Ok(Instruction {
-        name: item.name().unwrap_or_default().to_owned(),
+        name: item.id_in_file().unwrap_or_default().to_owned(),
         debit_account_id: AccountId::new(item.debit),
         credit_account_id: AccountId::new(if is_transfer { item.credit } else { 0 }),
         loan_id: if is_transfer { 0 } else { item.loan_id },
@@ -211,7 +211,7 @@ fn enter(
     // No instruction that needs approval was accepted, so the day's total needs none either.
     let file = BatchFile { needs_release: false, ..inspection?.file };
     let mut texts =
-        |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.name()?)?.texts) };
+        |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.id_in_file()?)?.texts) };
     file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
     let status = reply.outcome.status;

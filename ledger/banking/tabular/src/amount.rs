@@ -60,7 +60,7 @@ impl AmountFormat {
     }
 
     fn read_parts(&self, text: &str) -> Result<i128, AmountErrorKind> {
-        let narrow = affix::converted(text);
+        let narrow = affix::normalize_width(text);
         let affixes = Affixes::of(&narrow)?;
         if affixes.mark.is_some() && !self.marks {
             return Err(AmountErrorKind::UnexpectedMarker);

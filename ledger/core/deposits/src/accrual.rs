@@ -1,6 +1,6 @@
 //! Calculates one period's interest exactly and rounds it once.
 //!
-//! Every value is an integer numerator over [`Sums::one`], which represents one minor unit and grows by a
+//! Every value is an integer numerator over [`InterestTotals::one`], which represents one minor unit and grows by a
 //! constant factor each time interest is compounded. No fraction ever needs reducing, however often that
 //! happens.
 
@@ -42,7 +42,7 @@ pub(crate) struct Earned {
 }
 
 /// The running interest totals of a period.
-struct Sums {
+struct InterestTotals {
     /// One minor unit.
     one: BigInt,
     /// One minor unit divided by the number of days in the average.
@@ -68,7 +68,7 @@ struct BreakdownWriter {
     lines: Vec<BreakdownLine>,
 }
 
-impl Sums {
+impl InterestTotals {
     /// Compounds all interest accrued so far.
     fn compound(&mut self, scale: &Scale) {
         self.compounded.clone_from(&self.tiers);
@@ -100,7 +100,7 @@ impl Sums {
     }
 }
 
-impl Sums {
+impl InterestTotals {
     /// Adds a day's rounding difference to its last line.
     fn round_last(&mut self, rounding_difference: &BigInt, scale: &Scale) {
         let one = &self.one * &scale.denominator;
@@ -132,13 +132,13 @@ impl RoundingPeriod<'_> {
 
     /// Sums the period's interest exactly. If `breakdown` is set, also collects lines, and its value selects
     /// one line per day.
-    fn sum_interest(&self, breakdown: Option<bool>) -> Option<Sums> {
+    fn sum_interest(&self, breakdown: Option<bool>) -> Option<InterestTotals> {
         let average_days = match self.terms.balance {
             BalanceRule::Average => self.average_days(),
             BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => 1,
         };
         let earns_until = unfinished_from(self.terms.balance, self.to);
-        let mut sums = self.sums(average_days);
+        let mut sums = self.zeroed_totals(average_days);
         sums.breakdown = breakdown.map(|_| BreakdownWriter { until: self.to, days: 0, lines: Vec::new() });
         let each_day = breakdown == Some(true) || self.terms.rounding.each == RoundedEach::Day;
         let bearing_balances = self.bearing_balances(average_days);
@@ -172,11 +172,11 @@ impl RoundingPeriod<'_> {
     }
 
     /// Returns zeroed totals, scaled so that an average over `average_days` is an integer.
-    fn sums(&self, average_days: i128) -> Sums {
+    fn zeroed_totals(&self, average_days: i128) -> InterestTotals {
         let unit_denominator = BigInt::from(self.terms.rounding.to.divisor());
         let changed = self.terms.changes.iter().map(|change| change.tiers.len());
         let tiers = changed.chain([self.terms.tiers.len()]).max().unwrap_or(1);
-        Sums {
+        InterestTotals {
             one: &unit_denominator * average_days,
             one_per_day: unit_denominator,
             compounded: vec![BigInt::ZERO; tiers],
@@ -254,7 +254,7 @@ impl RoundingPeriod<'_> {
 
     /// Adds the interest on an amount and on its compounded interest. Unposted interest is not part of the
     /// balance: it counts towards no tier or minimum, and earns the rate of the tier that produced it.
-    fn add_credit(&self, sums: &mut Sums, amount: &BigInt, day: Day, ticks: i64) -> Option<()> {
+    fn add_credit(&self, sums: &mut InterestTotals, amount: &BigInt, day: Day, ticks: i64) -> Option<()> {
         let units = |money: Money| BigInt::from(money.get()) * &sums.one;
         let mut balance = amount * &sums.one_per_day + self.earning * &sums.one;
         let is_below_minimum = self
@@ -307,7 +307,7 @@ impl RoundingPeriod<'_> {
         Some(())
     }
 
-    fn add_overdraft(&self, sums: &mut Sums, day: Day, ticks: i64) -> Option<()> {
+    fn add_overdraft(&self, sums: &mut InterestTotals, day: Day, ticks: i64) -> Option<()> {
         let Some(overdraft) = self.terms.overdraft else { return Some(()) };
         let free = BigInt::from(overdraft.free.get());
         let charged = (&free + self.flow.at(day) + self.earning) * &sums.one + &sums.compounded_overdraft;
@@ -326,14 +326,14 @@ impl RoundingPeriod<'_> {
     }
 
     /// Rounds one day's interest, keeping the same denominator.
-    fn rounded_day(&self, sums: &Sums, interest: &BigInt) -> Option<BigInt> {
+    fn rounded_day(&self, sums: &InterestTotals, interest: &BigInt) -> Option<BigInt> {
         let rounding = self.terms.rounding;
         let denominator = &sums.one * &self.scale.denominator;
         let parts = rounding.to.round(rounding.mode, interest, denominator.magnitude())?;
         Some(denominator / rounding.to.divisor() * parts)
     }
 
-    fn rounded(&self, sums: &Sums) -> Option<Earned> {
+    fn rounded(&self, sums: &InterestTotals) -> Option<Earned> {
         let rounding = self.terms.rounding;
         let denominator = &sums.one * &self.scale.denominator;
         let denominator = denominator.magnitude();
@@ -365,7 +365,7 @@ pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks
         rate_date: on,
         earning: 0,
     };
-    let mut sums = period.sums(1);
+    let mut sums = period.zeroed_totals(1);
     period.add_credit(&mut sums, &BigInt::from(amount), on, ticks)?;
     Some(period.rounded(&sums)?.on_credit)
 }

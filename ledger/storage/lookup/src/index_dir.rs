@@ -166,7 +166,7 @@ fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), Inde
     let units = source.units().map_err(|error| source_error(&error))?;
     for run in runs {
         if run.last >= units {
-            return Err(broken_index(&"it covers more units than the source has").into());
+            return Err(broken_index(&"it covers more records than the ledger contains").into());
         }
         if source_fingerprint(source, run.first..run.last + 1)?.is_some_and(|name| name != run.source) {
             return Err(broken_index(&"it was built from a different ledger").into());
@@ -286,7 +286,9 @@ impl Lookup {
                 break;
             }
             let Some(name) = source_fingerprint(source, unit..unit + 1)? else {
-                return Err(source_error(&format!("unit {unit} has no fingerprint")));
+                return Err(source_error(&format!(
+                    "cannot index journal segment or account range {unit}: its fingerprint is not available"
+                )));
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
             let mut entries: Vec<HashedEntry> = hashed(&entries, 0).collect();

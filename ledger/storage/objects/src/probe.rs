@@ -71,7 +71,7 @@ pub fn probe(disk: &dyn Disk, directory: &Path, writer: u64) -> Result<(), Strin
     drop((disk.remove(&path), disk.remove(&draft)));
     let checked = (|| {
         require(
-            "reading a file after writing it",
+            "read-after-write consistency",
             create_exclusive(disk, &path, b"first").and_then(|()| holds(b"first")),
         )?;
         require("listing a new file", is_listed())?;

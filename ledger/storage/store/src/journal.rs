@@ -447,7 +447,7 @@ impl Journal {
         Ok(self.resolutions(&[pending_id])?.pop().map(|(_, found)| found))
     }
 
-    /// Batch version of [`Journal::resolution`]. The result has the same form as that of
+    /// Finds the records that resolved these pending transfers. The result has the same form as that of
     /// [`Journal::find_transfers`].
     pub fn resolutions(&self, pending_ids: &[TransferId]) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
         self.resolutions_before(RecordNumber::MAX, pending_ids)

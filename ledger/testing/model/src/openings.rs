@@ -29,7 +29,7 @@ impl Model {
             let outcome = existing::account(&request.account, &existing, clock);
             if outcome.status == Status::Exists
                 && self.behaviour >= Behaviour::FIFTH
-                && let Some(status) = self.opening_difference(request, clock)
+                && let Some(status) = self.limit_or_opening_balance_mismatch(request, clock)
             {
                 return rejected(account_status(status));
             }
@@ -57,7 +57,11 @@ impl Model {
 
     /// Returns the first requested value that differs from how the account was opened. The original limit is
     /// unknown once it has been changed.
-    fn opening_difference(&self, request: &AccountOpening, clock: Timestamp) -> Option<Status> {
+    fn limit_or_opening_balance_mismatch(
+        &self,
+        request: &AccountOpening,
+        clock: Timestamp,
+    ) -> Option<Status> {
         let id = request.account.id;
         let compares_limit = !request.limit.is_zero() && !self.changed_limits.contains(&id);
         if compares_limit && request.limit != self.limit_of(id) {

@@ -43,7 +43,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.books.open_with_files(None)?;
     let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     let item = Item { end_to_end_id: arguments.end_to_end_id.clone(), ..Item::default() };
-    if item.name().is_none() {
+    if item.id_in_file().is_none() {
         return Err(Failure::usage(text!("cli-batch-end-to-end-id-does-not-identify")));
     }
     let id = FileIds::from_key(entry.file.key).item(&item, 0);

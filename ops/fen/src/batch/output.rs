@@ -155,7 +155,7 @@ fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
 }
 
 /// Formats a file's state after a run as a JSON object.
-pub(super) fn run_json(
+pub(super) fn format_run_as_json(
     current: &BatchEntry,
     outcome: Option<&RunResult>,
     seconds: f64,

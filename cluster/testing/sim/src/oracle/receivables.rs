@@ -220,7 +220,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
             return Err("a payment never completed".to_owned());
         }
         if assignment.has_failed {
-            trace.cover("payment for a receivable rejected");
+            trace.cover("receivable assignment failed because its payment was rejected");
             continue;
         }
         let amount = assignment.amount.get();

@@ -58,7 +58,7 @@ pub struct SentPayment {
 pub struct Trail {
     /// Events by shard, in log order.
     pub events: BTreeMap<u32, Vec<TrailEvent>>,
-    /// Payments with one record on each side, by the payer's shard.
+    /// Cross-shard payments that have one record on the payer's shard and one on the payee's, by the payer's shard.
     pub sent: BTreeMap<u32, Vec<SentPayment>>,
     /// For each request, the timestamp at which it was posted, if it was.
     pub posted: Vec<Option<Timestamp>>,

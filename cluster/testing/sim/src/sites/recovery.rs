@@ -180,7 +180,7 @@ impl TwoSiteRun {
         for host in &mut self.sites[0].hosts {
             host.image = None;
         }
-        self.return_fence();
+        self.copy_fence_to_primary_archive();
         for index in added {
             self.sites[0].start(index).await;
         }
@@ -194,7 +194,7 @@ impl TwoSiteRun {
     }
 
     /// Copies the standby's fence to the primary's own archive.
-    fn return_fence(&self) {
+    fn copy_fence_to_primary_archive(&self) {
         let mut paths = Vec::new();
         collect_files(&self.copy, Path::new(""), &mut paths);
         for path in paths.iter().filter(|path| path.ends_with("fence")) {

@@ -33,7 +33,7 @@ pub(super) struct Movement {
 
 pub(super) struct TestBank {
     pub(super) ledger: Ledger,
-    /// The generator's date and event count. Its own book is not used.
+    /// The product, date and event count from which events are generated. They run on `ledger`, not on its own book.
     scenario: Scenario,
     /// The balance that the borrower keeps between events.
     kept: i128,

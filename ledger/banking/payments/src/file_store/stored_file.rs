@@ -213,7 +213,7 @@ impl StoredFile {
         let mut is_known = item.is_none();
         while let Some(record) = extract.next_element()? {
             let FileElement::Item(known) = &record else { continue };
-            is_known |= item.is_some_and(|item| item.name() == known.name());
+            is_known |= item.is_some_and(|item| item.id_in_file() == known.id_in_file());
         }
         File::open(&path).and_then(|file| file.sync_all()).map_err(io_error_at(&path))?;
         Ok(is_known)

@@ -89,7 +89,7 @@ fn find_in_ledger(
             let Some(transfer) = transfer else {
                 // The first item with this id may have been rejected or omitted.
                 let is_shared =
-                    item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
+                    item.id_in_file().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
                 others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };
@@ -107,9 +107,9 @@ fn find_in_ledger(
                 file: 0,
                 is_paid: true,
                 earlier_amount,
-                has_explicit_id: item.name().is_some(),
+                has_explicit_id: item.id_in_file().is_some(),
             };
-            let is_identified = !is_changed || item.name().is_some();
+            let is_identified = !is_changed || item.id_in_file().is_some();
             found.extend(
                 confidence(item, !is_changed)
                     .filter(|_| is_identified)

@@ -82,7 +82,7 @@ pub(super) struct Affixes<'t> {
 }
 
 /// Converts full-width characters, as used in Chinese and Japanese spreadsheets, to their standard forms.
-pub(super) fn converted(text: &str) -> Cow<'_, str> {
+pub(super) fn normalize_width(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
     }

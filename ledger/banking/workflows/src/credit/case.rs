@@ -32,6 +32,7 @@ pub struct Case {
 impl Case {
     /// Derives a deterministic id for an object created for an application, so that retries use the same id.
     pub fn derive_id(id: &str, kind: &str) -> u128 {
+        // Stored ids are hashes of this text. If it changed, a retry could disburse twice.
         Uuid::new_v5(&Uuid::NAMESPACE_OID, format!("fen decide {kind} {id}").as_bytes()).as_u128()
     }
 

@@ -99,7 +99,7 @@ pub fn is_recorded(status: AgreementStatus) -> bool {
 
 impl RecordedDecision {
     /// Returns whether the ledger fully executed the decision.
-    pub fn is_complete(&self) -> bool {
+    pub fn is_fully_executed(&self) -> bool {
         self.recorded.is_none_or(is_recorded)
             && self.disbursement.as_ref().is_none_or(Disbursement::is_disbursed)
     }
@@ -414,7 +414,9 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
                 (outcome, result.recorded, request_count),
                 (PolicyOutcome::Approve, Some(recorded), 1)
             );
-            assert!(result.is_complete() && result.disbursement.is_some_and(|loan| loan.is_disbursed()));
+            assert!(
+                result.is_fully_executed() && result.disbursement.is_some_and(|loan| loan.is_disbursed())
+            );
         }
         let (outcome, result, request_count) = decide(3_000);
         assert_eq!(

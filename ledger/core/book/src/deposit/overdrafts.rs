@@ -37,7 +37,7 @@ impl PastOverdrafts {
     }
 
     /// Returns whether ranges from this day on may have been discarded.
-    pub(crate) fn is_incomplete(&self, index: u32, from: Day) -> bool {
+    pub(crate) fn may_have_discarded_ranges(&self, index: u32, from: Day) -> bool {
         let ranges = self.of(index);
         ranges.len() >= RANGES_MAX && ranges.first().is_some_and(|oldest| from < oldest.from)
     }
@@ -121,12 +121,12 @@ mod tests {
         overdrafts.record(1, range(20, 30, -100));
         overdrafts.shift(1, (range(15, 25, 0).from, range(15, 25, 0).to), 100);
         assert_eq!(overdrafts.of(1), [range(10, 15, -500), range(15, 20, -400), range(25, 30, -100)]);
-        assert!(!overdrafts.is_incomplete(1, Day::MIN));
+        assert!(!overdrafts.may_have_discarded_ranges(1, Day::MIN));
         for day in 0..200 {
             overdrafts.record(2, range(2 * day, 2 * day + 1, -1));
         }
         assert_eq!(overdrafts.of(2).len(), RANGES_MAX);
-        assert!(overdrafts.is_incomplete(2, Day::MIN));
+        assert!(overdrafts.may_have_discarded_ranges(2, Day::MIN));
         let mut writer = Writer::default();
         overdrafts.write(&mut writer);
         assert_eq!(PastOverdrafts::read(&mut Reader::new(&writer.bytes)), Some(overdrafts));

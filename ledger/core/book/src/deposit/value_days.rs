@@ -115,7 +115,7 @@ fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDay>> {
 }
 
 impl PackedDays {
-    fn owner(index: u32, paid: &PaidInterest) -> Self {
+    fn from_paid_interest(index: u32, paid: &PaidInterest) -> Self {
         let mut days = paid.days.clone();
         let mut bytes = pack(&days);
         while bytes.len() > DAYS_BYTES_MAX {
@@ -201,7 +201,7 @@ impl ValueDays {
 
     /// Stores a deposit's state.
     pub(crate) fn insert(&mut self, index: u32, paid: &PaidInterest) {
-        let record = PackedDays::owner(index, paid);
+        let record = PackedDays::from_paid_interest(index, paid);
         if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free.pop_first()) {
             *self.table.get_mut(to_usize(number)) = record;
             self.by_deposit.insert(index, number);

@@ -124,7 +124,7 @@ pub struct BatchEntry {
     pub changed_at: Timestamp,
     /// The start of the current uninterrupted run.
     pub goes_since: Timestamp,
-    /// The position at that time, from which throughput is calculated.
+    /// The position in the file when the current uninterrupted run started, from which throughput is calculated.
     pub goes_from: u64,
 }
 

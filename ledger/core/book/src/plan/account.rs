@@ -44,7 +44,8 @@ impl View<'_> {
             let is_same =
                 exists.status == Status::Exists && self.book.behaviour().compares_opening_on_account_retry();
             let difference = request.opening.filter(|_| is_same);
-            let difference = difference.and_then(|opening| self.opening_difference(request, opening, slot));
+            let difference =
+                difference.and_then(|opening| self.limit_or_opening_balance_mismatch(request, opening, slot));
             return Err(difference.map_or(exists, |status| reject(status, request.timestamp)));
         }
         let both =
@@ -76,7 +77,7 @@ impl View<'_> {
 
     /// Returns the first limit or opening balance in which a request differs from the existing account.
     /// Otherwise a client would assume that it had been applied.
-    fn opening_difference(
+    fn limit_or_opening_balance_mismatch(
         &self,
         request: AccountRequest<'_>,
         opening: &AccountOpening,

@@ -156,7 +156,8 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
         let tolerance = ROUNDING + step.settlement_day_interest();
         // The ledger follows the scheduled principal, while a settlement follows the actual one.
         let saving = bank_share(step.product, settlement_saving(step.after));
-        // A bullet loan's interest may still be fixed, and a settlement ends the interest on what it repaid.
+        // The saving can be zero: a bullet loan's interest may be a fixed amount instead of accruing daily, and
+        // principal that a settlement has repaid accrues nothing.
         let is_settled = step.was_settled || view.outstanding.principal.is_zero();
         let may_save_less = is_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
         let is_free = free_until(step.after) > Some(view.as_of);

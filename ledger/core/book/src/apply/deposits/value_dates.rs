@@ -206,7 +206,8 @@ impl Book {
                 self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default()
             }
             (None, None)
-                if is_linear(terms) && !overdrafts.is_incomplete(movement_change.deposit_index, first) =>
+                if is_linear(terms)
+                    && !overdrafts.may_have_discarded_ranges(movement_change.deposit_index, first) =>
             {
                 self.interest_on_moved_amount(terms, from, movement_change).map_err(Status::Terms)?
             }

@@ -44,7 +44,7 @@ impl Book {
         };
         let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
         let RegisterUpdate::Expanded { mut loan, .. } = plan.entry else {
-            unreachable!("a rescheduling folds the loan")
+            unreachable!("rescheduling always rebuilds the loan from its events")
         };
         loan.behaviour = loans.behaviour;
         Ok(loans.view_of(&loan))
