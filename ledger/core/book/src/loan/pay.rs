@@ -83,6 +83,12 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
+    /// Returns whether the rule of that name applies. It also does to an older event that a newer, backdated one
+    /// precedes, because the older event then allocates other amounts than it did.
+    fn allocates_whole_advance_payment(&self) -> bool {
+        self.event_behaviour.max(self.posting_behaviour).allocates_whole_advance_payment()
+    }
+
     /// Pays only rows that are not due yet, and returns the remainder.
     pub(super) fn pay_in_advance(
         &mut self,
@@ -118,7 +124,7 @@ impl LoanLifecycle<'_> {
             }
         }
         let is_spread = pass.age == Age::InAdvance && pass.in_advance == InAdvance::Spread;
-        if is_spread && remaining.is_positive() && self.event_behaviour.allocates_whole_advance_payment() {
+        if is_spread && remaining.is_positive() && self.allocates_whole_advance_payment() {
             let pass = AllocationPass { in_advance: InAdvance::LastInstalments, ..*pass };
             return self.pay_pass(remaining, &pass, effect);
         }
@@ -214,7 +220,7 @@ impl LoanLifecycle<'_> {
             Component::Principal => {
                 let owed = self.outstanding_principal();
                 // The only instalment with unpaid principal takes the remainder, even beyond its level.
-                let takes_remainder = self.event_behaviour.allocates_whole_advance_payment()
+                let takes_remainder = self.allocates_whole_advance_payment()
                     && self.rows.iter().all(|row| {
                         row.key == key
                             || row.kind != RowKind::Instalment
@@ -551,7 +557,7 @@ impl LoanLifecycle<'_> {
     fn prepay_principal(&mut self, amount: Money, on: Day, effect: &mut Effect) -> Result<Money, LoanStatus> {
         let (Some(current), interest) = self.interest_to_date(on) else {
             // After the last instalment, a charge or a chargeback can still be due in the future.
-            let pays = self.event_behaviour.allocates_whole_advance_payment();
+            let pays = self.allocates_whole_advance_payment();
             return Ok(if pays { self.pay(amount, on, InAdvance::NextInstalments, effect) } else { amount });
         };
         let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
