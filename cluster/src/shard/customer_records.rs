@@ -113,7 +113,8 @@ pub(crate) struct RecordsCommand {
     pub(crate) writes: Vec<RecordWrite>,
 }
 
-type SlotRecords = BTreeMap<RecordId, StoredRecord>;
+/// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
+type SlotRecords = immutable_chunkmap::map::Map<RecordId, StoredRecord, 16>;
 /// Pairs of a payment and its payer.
 type Payers = BTreeSet<(u64, u64)>;
 
@@ -167,12 +168,7 @@ impl CustomerRecords {
 
     /// Returns the records and tombstones of a slot.
     pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = (RecordId, &StoredRecord)> {
-        self.0
-            .slots
-            .get(&slot)
-            .into_iter()
-            .flat_map(|records| records.iter())
-            .map(|(id, record)| (*id, record))
+        self.0.slots.get(&slot).into_iter().flat_map(|records| &**records).map(|(id, record)| (*id, record))
     }
 
     /// Returns a customer's details and payment texts, including tombstones.
@@ -255,7 +251,7 @@ impl CustomerRecords {
         if let Some(payment) = id.payment {
             Arc::make_mut(state.payers.entry(slot_of(payment)).or_default()).insert((payment, id.customer));
         }
-        Arc::make_mut(state.slots.entry(id.slot()).or_default()).insert(id, record);
+        Arc::make_mut(state.slots.entry(id.slot()).or_default()).insert_cow(id, record);
     }
 
     /// Drops the records of the slots that another shard has taken over.

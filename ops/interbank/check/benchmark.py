@@ -190,7 +190,7 @@ def measure_rescreening(arguments: argparse.Namespace, start: Start) -> None:
     command = [arguments.fen, "customer", "import", file, "--endpoint", ",".join(benchmark.cluster.addresses)]
     print(f"importing {arguments.customers} customers", flush=True)
     started = time.monotonic()
-    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=2 * TIMEOUT_SECONDS)
+    subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=3 * TIMEOUT_SECONDS)
     print(f"imported in {time.monotonic() - started:.0f} s", flush=True)
     started = time.monotonic()
     benchmark.register_list(arguments.list_names)

@@ -161,7 +161,7 @@ pub struct LoanLifecycle<'a> {
     pub(super) arrears_key: u32,
     /// The probation, if the loan was restructured.
     pub watched: Option<Watched>,
-    /// The behaviour version by which the position is posted. The schedule uses the contract's version.
+    /// The behaviour version by which the position is posted. During a fold, it is the newest so far.
     pub(crate) posting_behaviour: Behaviour,
     /// The behaviour version of the event that is being applied.
     pub(super) event_behaviour: Behaviour,
