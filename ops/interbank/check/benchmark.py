@@ -120,8 +120,8 @@ class Benchmark:
             for number in range(sent, min(limit, count)):
                 transaction_id = f"{self.bank.port}-{label}-{number}".encode()
                 due[transaction_id] = start + number / rate if rate else now
-                fields = {b"id": transaction_id, b"account": self.accounts[number % ACCOUNTS], b"time": accepted, **parties[number]}
-                self.bank.transport.send(self.transfer % fields)
+                fields = {b"id": transaction_id, b"account": self.accounts[number % ACCOUNTS], b"time": accepted}
+                self.bank.transport.send(self.transfer % (fields | parties[number]))
                 sent += 1
             answered = self.respond(self.confirmation)
             latencies += [1000 * (time.monotonic() - due.pop(transaction_id)) for transaction_id in answered]
