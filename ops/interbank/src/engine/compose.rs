@@ -5,7 +5,7 @@ use crate::error::InterbankError;
 use crate::ids::fresh_message_id;
 use crate::iso::{self, Body, StatusCode, reason};
 use crate::ledger::PostingResult;
-use crate::machine::{PaymentEvent, PaymentPosting};
+use crate::machine::{PaymentEvent, PaymentPhase, PaymentPosting};
 use crate::payment::{PaymentKind, PaymentParty, PaymentRecord, now_ms, timestamp};
 use uuid::Uuid;
 
@@ -165,7 +165,8 @@ impl PaymentEngine {
     pub(super) fn answer(&self, edit: &mut PaymentEdit<'_>) {
         let (payment, profile) = (&edit.payment, &self.rules.profile);
         let original = self.original(payment);
-        if payment.state.is_rejected() {
+        // A repeated request gets the first response, even if the clearing house has rejected the payment since.
+        if payment.state.phase == PaymentPhase::Declined {
             let code =
                 payment.reason.as_ref().map_or(reason::NOT_SPECIFIED, |reason| &reason.code).to_owned();
             self.send(

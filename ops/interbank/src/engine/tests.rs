@@ -252,6 +252,17 @@ async fn incoming_payment_is_credited_once_and_only_when_confirmed() {
 }
 
 #[tokio::test]
+async fn acceptance_is_repeated_after_the_clearing_house_has_timed_out() {
+    let mut bank = SchemeBank::new("", None).await;
+    bank.incoming("T1", ANN, 500, "gift").await;
+    let first = last_status(&mut bank);
+    assert_ne!(first.0, StatusCode::Rejected);
+    bank.report("T1", Some("AB05")).await;
+    assert!(bank.incoming("T1", ANN, 500, "gift").await.state.is_rejected());
+    assert_eq!((last_status(&mut bank), bank.balance(ANN)), (first, (100_000, 0)));
+}
+
+#[tokio::test]
 async fn loan_is_paid_out_once_and_repaid_by_reference() {
     let mut bank = SchemeBank::new("", None).await;
     lend(&bank);
