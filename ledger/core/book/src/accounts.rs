@@ -108,27 +108,20 @@ impl Accounts {
 
     /// Prefetches the index entry at an id's home position.
     #[inline]
-    pub(crate) fn peek(&self, hash: u32) -> u64 {
-        self.index.peek(hash)
+    pub(crate) fn prefetch_index_entry(&self, hash: u32) {
+        self.index.prefetch(hash);
     }
 
     /// Returns the most likely slot for an id, for prefetching.
     #[inline]
-    pub(crate) fn candidate(&self, hash: u32) -> AccountSlot {
-        AccountSlot::new(self.index.candidate(hash).unwrap_or(0))
+    pub(crate) fn candidate(&self, hash: u32) -> Option<AccountSlot> {
+        self.index.candidate(hash).map(AccountSlot::new)
     }
 
-    /// Prefetches part of the account in a slot into the cache.
+    /// Prefetches the account in a slot.
     #[inline]
-    pub(crate) fn peek_account(&self, slot: AccountSlot) -> u64 {
-        let slot = slot_to_index(slot);
-        if slot >= self.table.len() {
-            return 0;
-        }
-        let account = self.table.get(slot);
-        u64::from(account.user_data_32)
-            ^ u64::from(account.flags.bits())
-            ^ u64::from(account.debits_posted.is_zero())
+    pub(crate) fn prefetch(&self, slot: AccountSlot) {
+        self.table.prefetch(slot_to_index(slot));
     }
 
     /// Returns the internal record of the account in a slot.

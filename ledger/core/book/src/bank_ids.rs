@@ -55,6 +55,13 @@ impl HighestIds {
         let highest = &mut self.0[usize::from(id >> 64 == ONES)];
         *highest = id.max(*highest);
     }
+
+    /// Records all ids of another set.
+    pub(crate) fn include(&mut self, other: Self) {
+        for id in other.0 {
+            self.record(id);
+        }
+    }
 }
 
 #[cfg(test)]

@@ -37,6 +37,7 @@ mod codec;
 pub mod collections;
 pub mod command;
 mod command_batch;
+mod cpu_cache;
 pub mod customer;
 mod day_end_item;
 pub mod decision;

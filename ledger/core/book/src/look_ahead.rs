@@ -1,55 +1,57 @@
-//! Cache prefetching: touches the memory that the next transfers need before they are planned.
+//! Cache prefetching: requests the memory that later transfers of a batch need while earlier ones are applied.
 //!
-//! Ids are uniformly distributed, so almost every account access is a cache miss, and sequential accesses
-//! would each pay the full memory latency. A first pass reads the index entries of a whole group, and a
-//! second pass reads the accounts that they point to. Reads within a pass are independent, so the CPU
-//! overlaps them. Nothing is decided here: planning repeats every lookup and finds the data in cache.
+//! Ids are uniformly distributed, so almost every access to an index or an account is a cache miss. A transfer's
+//! index entries are requested [`INDEX_DISTANCE`] events ahead. When they have arrived, [`RECORD_DISTANCE`] events
+//! ahead, they are read to request the accounts. Nothing is decided here: planning repeats every lookup and finds
+//! the data in cache.
 
-use crate::accounts::Accounts;
-use crate::deposit::register::Deposits;
-use crate::pendings::Pendings;
+use crate::book::Book;
 use crate::slots::hash_of;
-use crate::tail::Tail;
 use crate::transfer::{Transfer, TransferFlags};
 
-/// Transfers per prefetch group: enough to overlap the reads, few enough to fit in the L1 cache.
-pub(crate) const GROUP: usize = 32;
+/// The number of transfers that one call covers. More requests at once would overflow the CPU's queue of misses.
+const STEP: usize = 2;
+const INDEX_DISTANCE: usize = 16;
+const RECORD_DISTANCE: usize = 8;
 
-/// Prefetches the data that planning `transfers` will read.
-pub(crate) fn look_ahead(accounts: &Accounts, deposits: &Deposits, tail: &Tail, transfers: &[Transfer]) {
-    let mut sink = 0u64;
-    let mut hashes = [[0u32; 2]; GROUP];
-    for (transfer, pair) in transfers.iter().zip(&mut hashes) {
-        *pair = [hash_of(transfer.debit_account_id.get()), hash_of(transfer.credit_account_id.get())];
-        sink ^= accounts.peek(pair[0]) ^ accounts.peek(pair[1]);
-        if !is_outgoing_reservation(transfer) {
-            sink ^= tail.peek(transfer.id);
+impl Book {
+    /// Prefetches for the transfers after the one at `next`, which is about to be planned. Returns the number of
+    /// transfers to apply before the next call.
+    #[inline]
+    pub(crate) fn prefetch_transfers(&self, transfers: &[Transfer], next: usize) -> usize {
+        let ahead = |distance: usize| {
+            let start = next.saturating_add(distance);
+            let end = start.saturating_add(STEP).min(transfers.len());
+            transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
+        };
+        for transfer in ahead(INDEX_DISTANCE) {
+            self.prefetch_index_entries(transfer);
+        }
+        for transfer in ahead(RECORD_DISTANCE) {
+            self.prefetch_records(transfer);
+        }
+        STEP
+    }
+
+    #[inline]
+    fn prefetch_index_entries(&self, transfer: &Transfer) {
+        self.accounts.prefetch_index_entry(hash_of(transfer.debit_account_id.get()));
+        self.accounts.prefetch_index_entry(hash_of(transfer.credit_account_id.get()));
+        self.tail.prefetch_index_entries(transfer.id);
+        if self.is_cross_shard {
+            self.pendings.prefetch_index_entry(hash_of(transfer.id.get()));
         }
     }
-    core::hint::black_box(sink);
-    for (_, pair) in transfers.iter().zip(&hashes) {
-        let [debit, credit] = pair.map(|hash| accounts.candidate(hash));
-        sink ^= accounts.peek_account(debit) ^ accounts.peek_account(credit);
-        if deposits.has_any() {
-            sink ^= deposits.prefetch_up_to_date(debit) ^ deposits.prefetch_up_to_date(credit);
+
+    #[inline]
+    fn prefetch_records(&self, transfer: &Transfer) {
+        for account in [transfer.debit_account_id, transfer.credit_account_id] {
+            let Some(slot) = self.accounts.candidate(hash_of(account.get())) else { continue };
+            self.accounts.prefetch(slot);
+            self.deposits.prefetch_up_to_date(slot);
+        }
+        if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+            self.pendings.prefetch(hash_of(transfer.id.get()));
         }
     }
-    core::hint::black_box(sink);
-}
-
-/// Returns whether a transfer is an outgoing cross-shard reservation. Its id enters the index only when its
-/// record is written.
-fn is_outgoing_reservation(transfer: &Transfer) -> bool {
-    let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-    transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) && !transfer.flags.intersects(resolving_flags)
-}
-
-/// Prefetches for decisions on cross-shard payments, whose pending entries are scattered over whichever slots
-/// were free.
-#[cold]
-pub(crate) fn look_ahead_for_decisions(pendings: &Pendings, transfers: &[Transfer]) {
-    let is_decision = |transfer: &&Transfer| transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
-    let hashes = || transfers.iter().filter(is_decision).map(|transfer| hash_of(transfer.id.get()));
-    core::hint::black_box(hashes().fold(0, |sink, hash| sink ^ pendings.peek(hash)));
-    core::hint::black_box(hashes().fold(0, |sink, hash| sink ^ pendings.peek_pending(hash)));
 }

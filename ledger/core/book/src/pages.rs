@@ -168,6 +168,16 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
         let (page, index_in_page) = Self::locate(slot);
+        if let StoredPage::Plain(page) = &self.pages[page] {
+            return &page.0[index_in_page];
+        }
+        self.get_compacted(page, index_in_page)
+    }
+
+    /// The rare cases of [`PagedTable::get`], apart so that the usual one is inlined.
+    #[cold]
+    #[inline(never)]
+    fn get_compacted(&self, page: usize, index_in_page: usize) -> &T {
         match &self.pages[page] {
             StoredPage::Plain(page) => &page.0[index_in_page],
             StoredPage::Packed(page) => {
@@ -175,6 +185,15 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             }
             StoredPage::Sparse(page) => page.get(index_in_page).expect(IS_RESIDENT),
             StoredPage::Absent => unreachable!("{IS_RESIDENT}"),
+        }
+    }
+
+    /// Starts loading the record in `slot` into the CPU cache, unless its page is packed or partly evicted.
+    #[inline]
+    pub(crate) fn prefetch(&self, slot: usize) {
+        let (page, index_in_page) = Self::locate(slot);
+        if let Some(StoredPage::Plain(page)) = self.pages.get(page) {
+            crate::cpu_cache::prefetch(&page.0[index_in_page]);
         }
     }
 

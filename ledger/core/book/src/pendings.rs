@@ -269,16 +269,16 @@ impl Pendings {
 
     /// Prefetches the index entry at an id's home position.
     #[inline]
-    pub(crate) fn peek(&self, hash: u32) -> u64 {
-        self.index.peek(hash)
+    pub(crate) fn prefetch_index_entry(&self, hash: u32) {
+        self.index.prefetch(hash);
     }
 
-    /// Prefetches the first and last bytes of the entry that most likely has this id.
+    /// Prefetches the pending transfer that most likely has an id with this hash.
     #[inline]
-    pub(crate) fn peek_pending(&self, hash: u32) -> u64 {
-        let Some(position) = self.index.candidate(hash) else { return 0 };
-        let pending = self.table.get(index_of(position));
-        u64::from(pending.transfer.id.is_zero()) ^ u64::from(pending.credit.get())
+    pub(crate) fn prefetch(&self, hash: u32) {
+        if let Some(position) = self.index.candidate(hash) {
+            self.table.prefetch(index_of(position));
+        }
     }
 
     /// Returns all open pending transfers, oldest first.

@@ -35,20 +35,22 @@ impl Named {
             Command::CreateTransfers(events) | Command::CreateTransfersWithBalances(events) => {
                 let resolving_flags =
                     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-                // The event that resolves a cross-shard payment refers to a payment that has no record yet.
-                let resolves_cross_shard = |event: &&Transfer| {
-                    event.flags.contains(TransferFlags::TO_OTHER_SHARD)
-                        && event.flags.intersects(resolving_flags)
-                };
                 keys.ids.reserve(events.len());
-                keys.ids
-                    .extend(events.iter().filter(|event| !resolves_cross_shard(event)).map(|event| event.id));
-                let resolving = events
-                    .iter()
-                    .filter(|event| event.flags.intersects(resolving_flags) && !resolves_cross_shard(event));
-                keys.pending_ids.extend(resolving.map(|event| event.pending_id));
-                events.iter().for_each(|event| keys.add_reversal(event));
-                if events.iter().any(|event| reversed_payment_id(event).is_some()) {
+                let mut has_reversals = false;
+                // One pass, because a batch is larger than the CPU's inner caches.
+                for event in *events {
+                    let is_resolution = event.flags.intersects(resolving_flags);
+                    // The event that resolves a cross-shard payment refers to a payment that has no record yet.
+                    if !(is_resolution && event.flags.contains(TransferFlags::TO_OTHER_SHARD)) {
+                        keys.ids.push(event.id);
+                        if is_resolution {
+                            keys.pending_ids.push(event.pending_id);
+                        }
+                    }
+                    has_reversals |= reversed_payment_id(event).is_some();
+                }
+                if has_reversals {
+                    events.iter().for_each(|event| keys.add_reversal(event));
                     // The exchange legs between the bank's own accounts are reversed under ids that do not
                     // identify the original.
                     let legs = events.iter().filter(|event| event.code.get() == EXCHANGE_CODE);

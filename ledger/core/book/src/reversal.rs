@@ -36,6 +36,7 @@ fn may_be_reversal_id(id: TransferId) -> bool {
 }
 
 /// Returns the payment that a transfer reverses, as determined by its id.
+#[inline]
 pub fn reversed_payment_id(transfer: &Transfer) -> Option<TransferId> {
     let payment = TransferId::new(transfer.user_data_128);
     let is_candidate = may_be_reversal_id(transfer.id) && !payment.is_zero();

@@ -81,6 +81,12 @@ impl SlotIndex {
         self.entries[self.home(hash)]
     }
 
+    /// Starts loading a hash's home bucket into the CPU cache.
+    #[inline]
+    pub(crate) fn prefetch(&self, hash: u32) {
+        crate::cpu_cache::prefetch(&self.entries[self.home(hash)]);
+    }
+
     /// Returns the first slot with this hash, without comparing ids.
     #[inline]
     pub fn candidate(&self, hash: u32) -> Option<u32> {

@@ -67,6 +67,8 @@ pub struct Tail {
     open: Chunk,
     index: ChunkIndex,
     full: VecDeque<(Arc<Chunk>, ChunkIndex)>,
+    /// An upper bound of the ids in the full chunks, so that a time-ordered id need not be compared with each.
+    highest_in_full: HighestIds,
     /// The memory of an evicted chunk. Reusing it avoids page faults.
     spare: Option<(Chunk, ChunkIndex)>,
     last_transfer_timestamp: Timestamp,
@@ -83,7 +85,8 @@ impl Tail {
         for (position, record) in open.records.iter().enumerate() {
             index.insert(record, index_to_slot(position).get());
         }
-        Self { open, index, full: VecDeque::new(), spare: None, last_transfer_timestamp }
+        let (full, highest_in_full) = Default::default();
+        Self { open, index, full, highest_in_full, spare: None, last_transfer_timestamp }
     }
 
     /// Returns the timestamp of the most recent transfer, or zero if there is none.
@@ -118,16 +121,22 @@ impl Tail {
         if let Some(record) = self.index.find(&self.open, id) {
             return Some(record);
         }
+        if self.highest_in_full.is_below(id.get()) {
+            return None;
+        }
         self.full.iter().rev().find_map(|(chunk, index)| index.find(chunk, id))
     }
 
     /// Prefetches an id's home bucket in the indexes that will be searched for it and in the index that it
     /// will be inserted into.
     #[inline]
-    pub(crate) fn peek(&self, id: TransferId) -> u64 {
+    pub(crate) fn prefetch_index_entries(&self, id: TransferId) {
         let hash = hash_of(id.get());
-        let full = self.full.iter().filter(|(_, index)| !index.highest.is_below(id.get()));
-        full.fold(self.index.ids.peek(hash), |seen, (_, index)| seen ^ index.ids.peek(hash))
+        self.index.ids.prefetch(hash);
+        if !self.highest_in_full.is_below(id.get()) {
+            let searched = self.full.iter().filter(|(_, index)| !index.highest.is_below(id.get()));
+            searched.for_each(|(_, index)| index.ids.prefetch(hash));
+        }
     }
 
     /// Returns the post, void or expiry that ended a pending transfer.
@@ -166,6 +175,7 @@ impl Tail {
         next.number = number;
         let chunk = core::mem::replace(&mut self.open, next);
         let index = core::mem::replace(&mut self.index, index);
+        self.highest_in_full.include(index.highest);
         self.full.push_back((Arc::new(chunk), index));
     }
 

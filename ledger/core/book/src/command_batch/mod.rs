@@ -84,8 +84,8 @@ pub(crate) trait Batch {
     /// Records the side effects of a rejection, if any.
     fn record_rejection(book: &mut Book, event: &Self::Event, status: Self::Status);
     fn rejected(outcome: Outcome<Self::Status>) -> Self::Output;
-    /// Prefetches the data that the next events need, and returns the number of events covered.
-    fn look_ahead(_book: &Book, events: &[Self::Event]) -> usize {
+    /// Prefetches data for the events from `next` on. Returns the number of events to process before the next call.
+    fn look_ahead(_book: &Book, events: &[Self::Event], _next: usize) -> usize {
         events.len()
     }
 }
@@ -103,7 +103,7 @@ pub(crate) fn run<B: Batch>(
     while let Some(event) = events.get(results.len()) {
         let index = results.len();
         if index >= prefetched {
-            prefetched = index.saturating_add(B::look_ahead(book, &events[index..]));
+            prefetched = index.saturating_add(B::look_ahead(book, events, index));
         }
         if B::is_linked(event) {
             run_chain::<B>(

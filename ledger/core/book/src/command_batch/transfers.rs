@@ -5,7 +5,6 @@ use super::{Batch, EventPosition};
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::is_leg;
-use crate::look_ahead::{GROUP, look_ahead, look_ahead_for_decisions};
 use crate::outcome::{Outcome, Receipt};
 use crate::plan::{Overlay, TransferPlan, TransferRequest, View, reject};
 use crate::quantity::Timestamp;
@@ -97,13 +96,9 @@ impl Batch for TransferBatch {
         outcome
     }
 
-    fn look_ahead(book: &Book, events: &[Transfer]) -> usize {
-        let group = &events[..events.len().min(GROUP)];
-        look_ahead(&book.accounts, &book.deposits, &book.tail, group);
-        if book.is_cross_shard {
-            look_ahead_for_decisions(&book.pendings, group);
-        }
-        group.len()
+    #[inline]
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
+        book.prefetch_transfers(events, next)
     }
 }
 
@@ -156,8 +151,8 @@ impl Batch for ReceiptBatch {
         Receipt { outcome, debit: None, credit: None }
     }
 
-    fn look_ahead(book: &Book, events: &[Transfer]) -> usize {
-        TransferBatch::look_ahead(book, events)
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
+        TransferBatch::look_ahead(book, events, next)
     }
 }
 

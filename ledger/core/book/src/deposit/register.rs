@@ -193,8 +193,8 @@ impl Deposits {
 
     /// Prefetches the cache entry that [`Deposits::is_up_to_date`] will read.
     #[inline]
-    pub(crate) fn prefetch_up_to_date(&self, slot: AccountSlot) -> u64 {
-        self.up_to_date.peek(slot)
+    pub(crate) fn prefetch_up_to_date(&self, slot: AccountSlot) {
+        self.up_to_date.prefetch(slot);
     }
 
     /// Marks a record as up to date if further payments on `today` would not change it.

@@ -29,8 +29,10 @@ impl UpToDateCache {
     }
 
     #[inline]
-    pub(crate) fn peek(&self, slot: AccountSlot) -> u64 {
-        self.generations.get(slot_to_index(slot)).copied().map_or(0, u64::from)
+    pub(crate) fn prefetch(&self, slot: AccountSlot) {
+        if let Some(generation) = self.generations.get(slot_to_index(slot)) {
+            crate::cpu_cache::prefetch(generation);
+        }
     }
 
     pub(crate) fn insert(&mut self, slot: AccountSlot, today: Day) {

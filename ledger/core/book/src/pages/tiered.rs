@@ -125,6 +125,12 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         }
     }
 
+    /// See [`PagedTable::prefetch`].
+    #[inline]
+    pub(crate) fn prefetch(&self, slot: usize) {
+        self.table.prefetch(slot);
+    }
+
     /// See [`PagedTable::read`].
     #[inline]
     pub(crate) fn read(&self, slot: usize) -> T {

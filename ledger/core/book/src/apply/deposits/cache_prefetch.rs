@@ -2,10 +2,12 @@
 //! affect any result.
 
 use crate::book::Book;
-use crate::look_ahead::GROUP;
 use crate::quantity::AccountSlot;
 use crate::slots::hash_of;
 use fen_terms::Day;
+
+/// The number of deposits prefetched together.
+const GROUP: usize = 32;
 
 impl Book {
     /// Prefetches the data needed to settle the next deposits that are due by a day, and returns their
@@ -19,12 +21,8 @@ impl Book {
         }
         let next = slots.iter().take(count);
         // First the accounts, then their entries in the id index.
-        let balances = next.clone().map(|slot| u64::from(self.accounts.get(*slot).debits_posted.is_zero()));
-        let mut sink = balances.fold(0, |sink, balance| sink ^ balance);
-        for slot in next {
-            sink ^= self.accounts.peek(hash_of(self.accounts.get(*slot).id.get()));
-        }
-        core::hint::black_box(sink);
+        next.clone().for_each(|slot| self.accounts.prefetch(*slot));
+        next.for_each(|slot| self.accounts.prefetch_index_entry(hash_of(self.accounts.get(*slot).id.get())));
         count
     }
 }

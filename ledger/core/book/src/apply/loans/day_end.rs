@@ -205,8 +205,7 @@ impl Book {
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
         for (index, slot) in slots.iter().enumerate() {
             if index % PREFETCH_GROUP == 0 {
-                let ahead = slots.get(index..).unwrap_or_default();
-                self.prefetch_loans(ahead.get(..PREFETCH_GROUP).unwrap_or(ahead));
+                self.prefetch_loans(&slots[index..].iter().take(PREFETCH_GROUP).copied());
             }
             self.day_end_item = Some(DayEndItem::Loan(*slot).into());
             #[cfg(feature = "planted")]

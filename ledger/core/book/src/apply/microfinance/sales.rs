@@ -124,8 +124,8 @@ impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for WithSales<B> {
         B::rejected(outcome)
     }
 
-    fn look_ahead(book: &Book, events: &[Transfer]) -> usize {
-        B::look_ahead(book, events)
+    fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
+        B::look_ahead(book, events, next)
     }
 }
 

@@ -90,8 +90,8 @@ impl Borrowers {
     }
 
     /// Prefetches the index entry in a borrower's home bucket.
-    pub(crate) fn peek(&self, borrower: Borrower) -> u64 {
-        self.first.peek(borrower.hash())
+    pub(crate) fn prefetch_index_entry(&self, borrower: Borrower) {
+        self.first.prefetch(borrower.hash());
     }
 
     /// Returns a borrower's open loans. `borrower_of` maps a loan to its borrower.

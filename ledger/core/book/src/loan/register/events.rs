@@ -144,8 +144,8 @@ impl Events {
     }
 
     /// Prefetches the index entry in a command's home bucket, which a lookup or insert will access.
-    pub(crate) fn peek(&self, id: EventId) -> u64 {
-        self.index.peek(hash_of(id))
+    pub(crate) fn prefetch_index_entry(&self, id: EventId) {
+        self.index.prefetch(hash_of(id));
     }
 
     /// Returns the record of a command.

@@ -128,13 +128,18 @@ impl Register {
     }
 
     /// Prefetches the index entry in a loan's home bucket.
-    pub(crate) fn peek(&self, hash: u32) -> u64 {
-        self.index.peek(hash)
+    pub(crate) fn prefetch_index_entry(&self, hash: u32) {
+        self.index.prefetch(hash);
     }
 
-    /// Prefetches the record of the most likely matching loan and returns its account.
-    pub(crate) fn peek_record(&self, hash: u32) -> Option<AccountSlot> {
-        self.index.candidate(hash).map(|slot| self.record(slot).account)
+    /// Returns the most likely slot for a loan id, for prefetching.
+    pub(crate) fn candidate(&self, hash: u32) -> Option<LoanSlot> {
+        self.index.candidate(hash)
+    }
+
+    /// Prefetches a loan's record.
+    pub(crate) fn prefetch(&self, slot: LoanSlot) {
+        self.records.prefetch(to_usize(slot));
     }
 
     /// Returns a loan's record.
