@@ -462,10 +462,12 @@ fn verify_retired(generation: &Generation, marker: &CorruptionMarker) -> Result<
 /// Returns the ids of the accounts that a chunk touches, in the order of its opening balances.
 pub fn touched_ids(chunk: &Chunk) -> Vec<AccountId> {
     let mut ids = Vec::with_capacity(chunk.touches.len());
-    for (record, slots) in chunk.records.iter().zip(&chunk.slots) {
-        for (slot, id) in slots.iter().zip([record.debit_account_id, record.credit_account_id]) {
+    // Only the first record of each account is read.
+    for (position, slots) in chunk.slots.iter().enumerate() {
+        for (side, slot) in slots.iter().enumerate() {
             if chunk.touches.get(ids.len()).is_some_and(|touch| touch.slot == *slot) {
-                ids.push(id);
+                let record = &chunk.records[position];
+                ids.push(if side == 0 { record.debit_account_id } else { record.credit_account_id });
             }
         }
     }

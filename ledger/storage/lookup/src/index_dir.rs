@@ -7,8 +7,7 @@
 //! hold its files.
 
 use crate::run::{
-    HashedEntry, IndexRun, LIST_KEY, bits_for, hash, hashed, list_value, read_list, runs_to_merge,
-    sort_entries,
+    HashedEntry, IndexRun, LIST_KEY, bits_for, hash, list_value, read_list, runs_to_merge, sorted_by_hash,
 };
 use crate::{BrokenIndex, IndexKind, IndexSource, IndexUpdateError, run_file};
 use sha2::{Digest, Sha256};
@@ -291,8 +290,7 @@ impl Lookup {
                 )));
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
-            let mut entries: Vec<HashedEntry> = hashed(&entries, 0).collect();
-            sort_entries(&mut entries);
+            let entries = sorted_by_hash(&entries);
             let run = IndexRun { first: unit, last: unit, bits: bits_for(entries.len()), source: name };
             indexed.write(&run, &entries)?;
             let mut runs = Vec::clone(&indexed.runs);
@@ -328,7 +326,8 @@ impl Lookup {
             run_file::read_all(&path, run, |(hash, offset)| entries.push((hash, run_offset + offset)))
                 .map_err(|error| file_error(&path, &error))?;
         }
-        sort_entries(&mut entries);
+        // A stable sort merges the sorted runs, and keeps the positions of equal hashes in ascending order.
+        entries.sort_by_key(|(hash, _)| *hash);
         let run =
             IndexRun { first: first.first, last: last.last, bits: bits_for(entries.len()), source: name };
         indexed.write(&run, &entries)?;

@@ -2,6 +2,7 @@
 
 use crate::{IndexEntry, RUN_UNITS_MAX, UNIT_POSITIONS, cold};
 use bincode::{Decode, Encode};
+use fen_store::hash_sort::sort_hashes;
 use std::ops::Range;
 
 /// The approximate number of entries per bucket, if the keys are distinct.
@@ -17,8 +18,10 @@ const fn multiply_mix(value: u64) -> u64 {
 }
 
 /// Hashes a key. This function is part of the on-disk format.
+#[inline]
 pub(crate) fn hash(key: u128) -> u32 {
-    let [low, high] = [key & u128::from(u64::MAX), key >> 64].map(|half| u64::try_from(half).unwrap_or(0));
+    let half = |half: u128| u64::try_from(half & u128::from(u64::MAX)).unwrap_or(0);
+    let (low, high) = (half(key), half(key >> 64));
     let mixed = multiply_mix(multiply_mix(low.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ high);
     u32::try_from(mixed >> 32).unwrap_or(0)
 }
@@ -66,35 +69,13 @@ pub(crate) fn bits_for(entries: usize) -> Option<u8> {
     (entries > 0).then(|| u8::try_from(buckets.next_power_of_two().trailing_zeros()).unwrap_or(16).min(16))
 }
 
-/// Hashes the entries of a unit that is `unit_offset` units after the first unit of its run.
-pub(crate) fn hashed(entries: &[IndexEntry], unit_offset: u32) -> impl Iterator<Item = HashedEntry> + '_ {
-    entries.iter().map(move |(key, position)| (hash(*key), unit_offset * UNIT_POSITIONS + position))
-}
-
-/// Sorts entries. Hashes are uniform, so one pass by their top bits leaves groups of a few entries each.
-pub(crate) fn sort_entries(entries: &mut Vec<HashedEntry>) {
-    let bits = (entries.len() / 4).max(2).ilog2().min(18);
-    let group_of = |entry: &HashedEntry| usize::try_from(entry.0 >> (32 - bits)).unwrap_or(0);
-    let mut ends = vec![0_usize; 1 << bits];
-    for entry in &*entries {
-        ends[group_of(entry)] += 1;
-    }
-    let mut total = 0;
-    for end in &mut ends {
-        total += std::mem::replace(end, total);
-    }
-    let mut sorted = vec![(0, 0); entries.len()];
-    for entry in &*entries {
-        let end = &mut ends[group_of(entry)];
-        sorted[*end] = *entry;
-        *end += 1;
-    }
-    let mut start = 0;
-    for end in ends {
-        sorted[start..end].sort_unstable();
-        start = end;
-    }
-    *entries = sorted;
+/// Returns the entries of a unit as those of its run: hashed and sorted.
+pub(crate) fn sorted_by_hash(entries: &[IndexEntry]) -> Vec<HashedEntry> {
+    let pack = |(key, position): &IndexEntry| u64::from(hash(*key)) << 32 | u64::from(*position);
+    let mut packed: Vec<u64> = entries.iter().map(pack).collect();
+    sort_hashes(&mut packed);
+    let half = |half: u64| u32::try_from(half & u64::from(u32::MAX)).unwrap_or(0);
+    packed.into_iter().map(|entry| (half(entry >> 32), half(entry))).collect()
 }
 
 fn checksum(key: &[u8], body: &[u8]) -> [u8; 4] {
@@ -145,12 +126,12 @@ mod tests {
     #[test]
     fn entries_are_sorted_like_a_comparison_sort() {
         for (count, keys) in [(0, 1), (1, 1), (9, 9), (3_000, 3), (3_000, 3_000)] {
-            let entry = |position: u32| (hash(u128::from(position % keys)), position);
-            let mut entries: Vec<HashedEntry> = (0..count).rev().map(entry).collect();
-            let mut expected = entries.clone();
+            let entries: Vec<IndexEntry> =
+                (0..count).rev().map(|position| (u128::from(position % keys), position)).collect();
+            let mut expected: Vec<HashedEntry> =
+                entries.iter().map(|(key, position)| (hash(*key), *position)).collect();
             expected.sort_unstable();
-            sort_entries(&mut entries);
-            assert_eq!(entries, expected);
+            assert_eq!(sorted_by_hash(&entries), expected);
         }
     }
 }

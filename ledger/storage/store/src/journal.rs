@@ -36,7 +36,7 @@ pub use sums::PastBalances;
 use crate::disk::Disk;
 use crate::index::{KeyKind, Run, SegmentEntries, candidates, merge, next_merge_group, share_filter};
 use crate::segment::{
-    BLOCK_RECORDS, Segment, SegmentHash, SegmentReader, Zone, encode, first_record, narrow, wide,
+    BLOCK_RECORDS, Segment, SegmentHash, SegmentReader, Zone, encode_and_visit, first_record, narrow, wide,
 };
 use fen_book::{
     AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
@@ -221,7 +221,12 @@ impl Journal {
     /// accounts in `chunk.touches`. Sealing a chunk again is idempotent, except that it restores a lost
     /// segment.
     pub fn seal(&self, chunk: &Chunk, account_ids: &[AccountId]) -> Result<SegmentHash, JournalError> {
-        let bytes = encode(chunk, account_ids);
+        let mut entries = SegmentEntries::of(chunk.number);
+        let bytes = encode_and_visit(chunk, account_ids, &mut |first, records| {
+            for (position, record) in (first..).zip(records) {
+                entries.add(position, record.id, record.ended_id());
+            }
+        });
         let hash = SegmentHash::of(&bytes);
         let sealing = lock_ignoring_poison(&self.sealing);
         let view = self.view();
@@ -240,10 +245,6 @@ impl Journal {
             None => {}
         }
         let segment_meta = self.write_segment(&view, chunk.number, &hash, &bytes)?;
-        let mut entries = SegmentEntries::of(chunk.number);
-        for (position, record) in (0u32..).zip(&chunk.records) {
-            entries.add(position, record.id, record.ended_id());
-        }
         let run = self.files.write_segment_run(chunk.number, entries)?;
         self.publish(|sealed| {
             sealed.segments.push(Ok(Arc::new(segment_meta)));

@@ -4,6 +4,7 @@ pub mod background;
 pub mod checkpoint;
 pub mod disk;
 pub mod disk_space;
+pub mod hash_sort;
 mod index;
 pub mod journal;
 pub mod log_archive;

@@ -44,9 +44,10 @@ pub use sums::{CodeFlow, Flow};
 pub use zone::{Fields, Span, Zone};
 
 pub(crate) use accounts::AccountPage;
-pub(crate) use bits::{Cursor, Malformed, high_half, low_half, narrow, put_varint, wide};
+pub(crate) use bits::{Cursor, Malformed, from_halves, high_half, low_half, narrow, put_varint, wide};
 pub(crate) use block::{Block, Extent, field};
 pub(crate) use columns::{Columns, encode_columns};
+pub(crate) use encode::encode_and_visit;
 pub(crate) use layout::GROUP_ROWS;
 pub(crate) use reader::SegmentReader;
 pub(crate) use section::{SectionBody, SectionFile, seal};

@@ -80,6 +80,7 @@ impl Filter {
     }
 
     /// Adds a fingerprint.
+    #[inline]
     pub(crate) fn insert(&mut self, fingerprint: u64) {
         let line_index = self.line_index(fingerprint);
         for (word, bit) in self.lines[line_index].words.iter_mut().zip(line_bits(fingerprint).words) {

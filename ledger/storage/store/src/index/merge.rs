@@ -5,6 +5,7 @@ use super::filter::Filter;
 use super::run::{Entry, Run, RunMetadata, RunWriter};
 use crate::segment::JournalError;
 use fen_book::CHUNK_RECORDS;
+use std::hint::select_unpredictable;
 use std::sync::Arc;
 
 /// The number of runs merged into one.
@@ -64,13 +65,16 @@ struct Reader<'a> {
     next_block: u32,
     /// The offset of this run's first record within the merged run.
     base: u64,
+    /// The offset of the next run's first record.
+    end: u64,
 }
 
 impl<'a> Reader<'a> {
     fn open(run: &'a Run, first: u32) -> Result<Self, JournalError> {
-        let segments = u64::from(run.segments().start() - first);
-        let base = segments * u64::from(crate::segment::narrow(CHUNK_RECORDS));
-        let mut reader = Self { run, entries: Vec::new(), row: 0, next_block: 0, base };
+        let records = |segments: u32| u64::from(segments) * u64::from(crate::segment::narrow(CHUNK_RECORDS));
+        let base = records(run.segments().start() - first);
+        let end = base + records(run.length());
+        let mut reader = Self { run, entries: Vec::new(), row: 0, next_block: 0, base, end };
         reader.read_block()?;
         Ok(reader)
     }
@@ -80,6 +84,7 @@ impl<'a> Reader<'a> {
         self.entries.get(self.row).copied()
     }
 
+    #[inline]
     fn advance(&mut self) -> Result<(), JournalError> {
         self.row += 1;
         if self.row < self.entries.len() { Ok(()) } else { self.read_block() }
@@ -95,29 +100,25 @@ impl<'a> Reader<'a> {
             self.next_block += 1;
         }
         let is_out_of_order = self.entries.first().is_some_and(|first| Some(*first) < previous);
-        if is_out_of_order || !self.entries.is_sorted() {
+        let exceeds_run = self.entries.iter().any(|(_, number)| *number >= self.end);
+        if is_out_of_order || exceeds_run || !self.entries.is_sorted() {
             return Err(self.run.out_of_order_error(self.next_block - 1));
         }
         Ok(())
     }
 }
 
-/// Returns the index of the reader with the smallest entry, and the smallest entry among the other readers.
-fn lowest(readers: &[Reader<'_>]) -> Option<(usize, Option<Entry>)> {
-    let (mut first, mut second): (Option<(usize, Entry)>, Option<Entry>) = (None, None);
-    for (index, reader) in readers.iter().enumerate() {
-        let Some(head) = reader.head() else { continue };
-        match first {
-            Some((_, lowest)) if lowest <= head => {
-                second = Some(second.map_or(head, |second| second.min(head)));
-            }
-            _ => {
-                second = first.map(|(_, lowest)| lowest);
-                first = Some((index, head));
-            }
-        }
+/// Returns the index of the smallest of the readers' next entries. Fingerprints are uniform, so a branch on them
+/// would be mispredicted.
+#[inline]
+fn lowest(heads: &[Entry]) -> usize {
+    let (mut lowest, mut lowest_index) = (u64::MAX, 0);
+    // Record numbers ascend from run to run, so the first of equal fingerprints is the smallest entry.
+    for (index, (fingerprint, _)) in heads.iter().enumerate() {
+        lowest_index = select_unpredictable(*fingerprint < lowest, index, lowest_index);
+        lowest = lowest.min(*fingerprint);
     }
-    first.map(|(index, _)| (index, second))
+    lowest_index
 }
 
 /// Merges adjacent runs, given in order, and passes the bytes of the result to `write`.
@@ -130,13 +131,17 @@ pub(crate) fn merge(
     let mut writer = RunWriter::new(outline, write);
     let mut readers =
         runs.iter().map(|run| Reader::open(run, first)).collect::<Result<Vec<_>, JournalError>>()?;
-    // Drain one reader up to the next reader's smallest entry. With time-ordered ids, this copies entire
-    // runs.
-    while let Some((index, limit)) = lowest(&readers) {
-        let reader = &mut readers[index];
-        while let Some(head) = reader.head().filter(|head| limit.is_none_or(|limit| *head <= limit)) {
-            writer.add(head)?;
-            reader.advance()?;
+    readers.retain(|reader| reader.head().is_some());
+    let mut heads: Vec<Entry> = readers.iter().filter_map(Reader::head).collect();
+    while !heads.is_empty() {
+        let index = lowest(&heads);
+        writer.add(heads[index])?;
+        readers[index].advance()?;
+        if let Some(head) = readers[index].head() {
+            heads[index] = head;
+        } else {
+            readers.remove(index);
+            heads.remove(index);
         }
     }
     writer.finish()

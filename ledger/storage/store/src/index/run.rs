@@ -11,9 +11,10 @@
 //! As in a segment, every section has a crc32c over its position and bytes.
 
 use super::filter::{Filter, LINE_BYTES};
-use super::key::{Key, KeyKind};
+use super::key::{FINGERPRINT_BITS, Key, KeyKind};
 use super::spans::{IdSpans, Spans};
 use crate::disk::File;
+use crate::hash_sort::sort_hashes;
 use crate::segment::{
     Columns, Cursor, JournalError, Malformed, Section, SectionFile, encode_columns, first_record, narrow,
     put_varint, seal, wide,
@@ -189,6 +190,7 @@ impl SegmentEntries {
     }
 
     /// Adds the keys of the record at a position.
+    #[inline]
     pub(crate) fn add(&mut self, position: u32, id: TransferId, pending_id: TransferId) {
         for (kind, id) in [(KeyKind::Id, id), (KeyKind::PendingId, pending_id)] {
             if !id.is_zero() {
@@ -200,10 +202,10 @@ impl SegmentEntries {
 
     /// Encodes the run.
     pub(crate) fn encode(mut self) -> Vec<u8> {
-        self.entries.sort_unstable();
+        sort_hashes(&mut self.entries);
         let entries = u64::from(narrow(self.entries.len()));
         let metadata = RunMetadata { segments: self.segment..=self.segment, entries, spans: self.spans };
-        let mut bytes = Vec::new();
+        let mut bytes = Vec::with_capacity(size_of_val(&*self.entries));
         let mut writer = RunWriter::new(metadata, |chunk: &[u8]| {
             bytes.extend_from_slice(chunk);
             Ok::<(), std::convert::Infallible>(())
@@ -216,10 +218,10 @@ impl SegmentEntries {
     }
 }
 
-/// The number of bits in a position within a chunk.
-const POSITION_BITS: u32 = 16;
+/// The number of bits below the fingerprint in a collected entry.
+const POSITION_BITS: u32 = u64::BITS - FINGERPRINT_BITS;
 
-const _: () = assert!(CHUNK_RECORDS == 1 << POSITION_BITS, "a position in a chunk has 16 bits");
+const _: () = assert!(CHUNK_RECORDS <= 1 << POSITION_BITS, "a position in a chunk fits below a fingerprint");
 
 /// An open run. Its directory is in memory, its filter is loaded on demand, and its entries stay on disk.
 pub(crate) struct Run {

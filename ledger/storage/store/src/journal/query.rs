@@ -6,8 +6,8 @@
 use super::entries::is_transfer;
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
 use crate::segment::{
-    BLOCK_RECORDS, BLOCKS, Block, SegmentReader, field, first_record, high_half, low_half, narrow,
-    timestamps_overlap, wide,
+    BLOCK_RECORDS, BLOCKS, Block, SegmentReader, field, first_record, from_halves, high_half, low_half,
+    narrow, timestamps_overlap, wide,
 };
 use fen_book::{QueryFilter, RecordNumber, TransferFlags};
 use std::collections::VecDeque;
@@ -230,17 +230,19 @@ impl Journal {
     /// position. A segment with no references is not read.
     pub fn references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
         let view = self.view();
-        let fields = self.segment_meta(&view, number)?.zone.fields.as_ref();
-        let mut found = Vec::new();
-        if fields.is_none_or(|fields| fields.user_data_128.max == 0) {
-            return Ok(found);
+        let zone = &self.segment_meta(&view, number)?.zone;
+        if zone.fields.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
+            return Ok(Vec::new());
         }
+        let are_all_transfers = wide(zone.transfers) == BLOCKS * BLOCK_RECORDS;
+        let mut found = Vec::with_capacity(wide(zone.transfers));
         let mut reader = SegmentReader::new(self.segment_in(&view, number)?);
         for block_number in 0..narrow(BLOCKS) {
             let block = reader.block(block_number)?;
+            let (low, high) = (block.values(field::USER_DATA_128), block.values(field::USER_DATA_128 + 1));
             for row in 0..BLOCK_RECORDS {
-                let reference = block.user_data_128(row);
-                if reference != 0 && is_transfer(block, row) {
+                let reference = from_halves(low[row], high[row]);
+                if reference != 0 && (are_all_transfers || is_transfer(block, row)) {
                     found.push((reference, block_number * narrow(BLOCK_RECORDS) + narrow(row)));
                 }
             }

@@ -5,6 +5,7 @@ mod crash;
 
 use super::*;
 use crate::disk::MemoryDisk;
+use crate::segment::encode;
 use crate::segment::testing::{Bank, Ids};
 use fen_book::{Account, Amount, Balances, NO_SLOT, Timestamp, TransferFlags};
 

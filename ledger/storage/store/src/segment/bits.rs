@@ -65,19 +65,18 @@ pub(crate) fn packed_bytes(count: usize, width: u32) -> usize {
 /// Appends the lowest `width` bits of each value, least significant first, without gaps.
 pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
     let value_mask = mask(width);
-    let mut buffer: u128 = 0;
-    let mut bits = 0;
+    let (mut word, mut bits) = (0_u64, 0);
     for value in values {
-        buffer |= u128::from(value & value_mask) << bits;
+        let value = value & value_mask;
+        word |= value << bits;
         bits += width;
         if bits >= 64 {
-            out.extend_from_slice(&low_half(buffer).to_le_bytes());
-            buffer >>= 64;
+            out.extend_from_slice(&word.to_le_bytes());
             bits -= 64;
+            word = value.checked_shr(width - bits).unwrap_or(0);
         }
     }
-    let rest = low_half(buffer).to_le_bytes();
-    out.extend_from_slice(&rest[..wide(bits.div_ceil(8))]);
+    out.extend_from_slice(&word.to_le_bytes()[..wide(bits.div_ceil(8))]);
 }
 
 /// Returns value `index` of the sequence packed at `start`.

@@ -43,14 +43,18 @@ pub(crate) mod field {
     pub(crate) const COUNT: usize = 19;
 }
 
+/// A column buffer is one cache line longer than a block. Otherwise, the values of a row would compete for the same
+/// two sets of the L1 cache.
+const COLUMN_STRIDE: usize = BLOCK_RECORDS + 8;
+
 /// The column buffers of a block to be encoded.
 pub(crate) struct BlockRows {
-    values: Vec<[u64; BLOCK_RECORDS]>,
+    values: Vec<[u64; COLUMN_STRIDE]>,
 }
 
 impl BlockRows {
     pub(crate) fn new() -> Self {
-        Self { values: vec![[0; BLOCK_RECORDS]; field::COUNT] }
+        Self { values: vec![[0; COLUMN_STRIDE]; field::COUNT] }
     }
 
     fn put(&mut self, column: usize, row: usize, value: u128) {
@@ -84,16 +88,21 @@ impl BlockRows {
     /// Encodes the block and returns the length of its head.
     pub(crate) fn encode(&self, number: u32, segment: u32, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
-        let columns: [&[u64]; field::COUNT] = std::array::from_fn(|column| &self.values[column][..]);
+        let columns: [&[u64]; field::COUNT] =
+            std::array::from_fn(|column| &self.values[column][..BLOCK_RECORDS]);
         let unpacked = encode_compressible(&columns, out);
         seal(Section::Block(number), segment, start, out);
         let head = narrow(out.len() - start);
         if !unpacked.is_empty() {
             for (group, first) in (first_group(number)..).zip((0..BLOCK_RECORDS).step_by(GROUP_ROWS)) {
                 let start = out.len();
-                for row in first..first + GROUP_ROWS {
-                    for column in &unpacked {
-                        out.extend_from_slice(&column[row].to_le_bytes());
+                out.resize(start + GROUP_ROWS * unpacked.len() * size_of::<u64>(), 0);
+                let (words, _) = out[start..].as_chunks_mut();
+                for (index, column) in unpacked.iter().enumerate() {
+                    for (word, value) in
+                        words[index..].iter_mut().step_by(unpacked.len()).zip(&column[first..])
+                    {
+                        *word = value.to_le_bytes();
                     }
                 }
                 seal(Section::Rows(group), segment, start, out);
@@ -333,6 +342,14 @@ impl Block {
             }
         }
         rows
+    }
+
+    /// Returns all values of a column. Every row must have been read.
+    pub(crate) fn values(&self, column: usize) -> [u64; BLOCK_RECORDS] {
+        assert!(self.is_complete(), "a row must be read before it is accessed");
+        let mut values = [0; BLOCK_RECORDS];
+        self.columns.column(column).fill(&self.bytes, &mut values);
+        values
     }
 
     /// Returns whether any row may have `value` in `column`. There are no false negatives.

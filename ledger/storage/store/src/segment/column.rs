@@ -257,7 +257,12 @@ impl Column {
         match self {
             Self::Constant(value) => out.fill(*value),
             Self::Linear(linear) => linear.fill(bytes, out),
-            Self::Dictionary(_) | Self::OutOfLine(_) => {
+            Self::OutOfLine(out_of_line) => {
+                for (index, value) in out.iter_mut().enumerate() {
+                    *value = out_of_line.get(bytes, index);
+                }
+            }
+            Self::Dictionary(_) => {
                 for (index, value) in out.iter_mut().enumerate() {
                     *value = self.get(bytes, index);
                 }
@@ -360,7 +365,8 @@ fn plan_linear(values: &[u64]) -> LinearPlan {
     let steps = i64::from(narrow(values.len() - 1));
     let rise = values[values.len() - 1].wrapping_sub(values[0]).cast_signed() / steps;
     let slope = rise.cast_unsigned();
-    if slope != 0 {
+    // A prefix cannot have a wider range than all values, and usually shows that the slope does not help.
+    if slope != 0 && bit_width(spread(&values[..values.len().min(32)], slope).1) < bit_width(range) {
         let (sloped_base, sloped_range) = spread(values, slope);
         if bit_width(sloped_range) < bit_width(range) {
             return plan_width(values, sloped_base, slope, bit_width(sloped_range));
@@ -398,6 +404,14 @@ fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan 
     best
 }
 
+/// Returns whether all values equal `constant`.
+pub(crate) fn is_constant(values: &[u64], constant: u64) -> bool {
+    // A group is compared without branches, which the compiler vectorises.
+    values
+        .chunks(32)
+        .all(|group| group.iter().fold(0, |differences, value| differences | value ^ constant) == 0)
+}
+
 /// Returns the distinct values in order of first occurrence, or `None` if there are too many.
 fn distinct(values: &[u64]) -> Option<Vec<u64>> {
     let mut dictionary: Vec<u64> = Vec::with_capacity(DICTIONARY_MAX);
@@ -416,7 +430,7 @@ fn distinct(values: &[u64]) -> Option<Vec<u64>> {
 pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
     assert!((1..=COLUMN_MAX).contains(&values.len()), "a column holds 1 to 256 values");
     let first = values[0];
-    if values.iter().all(|value| *value == first) {
+    if is_constant(values, first) {
         out.push(CONSTANT);
         put_varint(u128::from(first), out);
         return;

@@ -1,7 +1,7 @@
 //! A column table: a bitmap of the columns that are not all zero, followed by those columns in order.
 
 use super::bits::{Cursor, Malformed, wide};
-use super::column::{Column, OutOfLine, encode_column, is_incompressible};
+use super::column::{Column, OutOfLine, encode_column, is_constant, is_incompressible};
 
 /// The columns of one section. The struct is large, so it is not moved but refilled for the next section.
 #[derive(Clone, Copy)]
@@ -102,7 +102,7 @@ fn encode_filtered<const N: usize>(
     out.extend_from_slice(&[0; 4]);
     let (mut present, mut excluded) = (0u32, 0u32);
     for (index, values) in columns.iter().enumerate() {
-        if values.iter().all(|value| *value == 0) {
+        if is_constant(values, 0) {
             continue;
         }
         if is_excluded(values) {

@@ -18,12 +18,25 @@ use fen_book::{
 /// balance, or an id does not match its account. Such a chunk is a bug in the book and must not become
 /// history.
 pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
+    encode_and_visit(chunk, account_ids, &mut |_, _| {})
+}
+
+/// Receives the position of a block's first record, and its records.
+type BlockVisitor<'a> = dyn FnMut(u32, &[Transfer]) + 'a;
+
+/// Like [`encode`], and passes each block to `visit` while it is in the CPU cache. A chunk is larger than that
+/// cache, so all work on its records is done in this one pass.
+pub(crate) fn encode_and_visit(
+    chunk: &Chunk,
+    account_ids: &[AccountId],
+    visit: &mut BlockVisitor<'_>,
+) -> Vec<u8> {
     assert_eq!(chunk.records.len(), CHUNK_RECORDS, "only a full chunk is sealed");
     assert_eq!(chunk.slots.len(), CHUNK_RECORDS, "every record has its accounts' slots");
     assert_eq!(chunk.touches.len(), account_ids.len(), "every touched account has its id");
     assert!(account_ids.len() <= ACCOUNTS_MAX, "a record touches at most two accounts");
     let mut encoder = SegmentEncoder::new(chunk, account_ids);
-    let mut out = Vec::with_capacity(CHUNK_RECORDS * 48);
+    let mut out = Vec::with_capacity(CHUNK_RECORDS * 56 + account_ids.len() * 48);
     out.extend_from_slice(&MAGIC);
     out.extend_from_slice(&FORMAT.to_le_bytes());
     out.extend_from_slice(&chunk.number.to_le_bytes());
@@ -35,9 +48,9 @@ pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
         account_page_ends: Vec::new(),
         account_page_slots: Vec::new(),
         opening_page_ends: Vec::new(),
-        zone: Zone::of(&chunk.records),
+        zone: Zone::starting_at(chunk.records[0].timestamp),
     };
-    encoder.encode_blocks(&mut directory, &mut out);
+    encoder.encode_blocks(&mut directory, &mut out, visit);
     encoder.encode_accounts(&mut directory, &mut out);
     directory.encode(chunk.number, &mut out);
     out
@@ -89,39 +102,39 @@ impl References {
 /// list.
 struct Postings {
     blocks: Vec<u8>,
-    /// The start and end of each reference's blocks.
-    ranges: Vec<[u32; 2]>,
+    /// The start and end of each reference's blocks, and its last block plus one.
+    ranges: Vec<[u32; 3]>,
 }
 
 impl Postings {
     /// Builds the lists by counting and then filling: two passes over small tables instead of a set per
     /// account.
     fn of(references: &[[u32; 2]], accounts: usize) -> Self {
-        let mut ranges = vec![[0u32; 2]; accounts + 1];
+        let mut ranges = vec![[0u32; 3]; accounts + 1];
         for reference in references.as_flattened() {
             ranges[wide(*reference)][0] += 1;
         }
         let mut start = 0;
         for range in &mut ranges {
             let count = range[0];
-            *range = [start, start];
+            *range = [start, start, 0];
             start += count;
         }
         let mut blocks = vec![0u8; wide(start)];
         for (block, references) in (0..=u8::MAX).zip(references.chunks(BLOCK_RECORDS)) {
             for reference in references.as_flattened() {
-                let [start, end] = &mut ranges[wide(*reference)];
-                if *start == *end || blocks[wide(*end) - 1] != block {
-                    blocks[wide(*end)] = block;
-                    *end += 1;
-                }
+                // The range has space for every occurrence, so a repeated block may be written past its end.
+                let [_, end, last] = &mut ranges[wide(*reference)];
+                blocks[wide(*end)] = block;
+                *end += u32::from(*last <= u32::from(block));
+                *last = u32::from(block) + 1;
             }
         }
         Self { blocks, ranges }
     }
 
     fn blocks_of(&self, reference: usize) -> &[u8] {
-        let [start, end] = self.ranges[reference];
+        let [start, end, _] = self.ranges[reference];
         &self.blocks[wide(start)..wide(end)]
     }
 }
@@ -153,12 +166,8 @@ impl<'a> SegmentEncoder<'a> {
         let table = References::new(order.iter().map(slot));
         let no_account = narrow(ids.len());
         let reference_of = |slot: AccountSlot| if slot == NO_SLOT { no_account } else { table.get(slot) };
-        let references: Vec<[u32; 2]> = chunk.slots.iter().map(|slots| slots.map(reference_of)).collect();
-        for (record, [debit, credit]) in chunk.records.iter().zip(&references) {
-            let id = |reference: &u32| ids.get(wide(*reference)).copied().unwrap_or_default();
-            assert_eq!(record.debit_account_id, id(debit), "a record's debit account must match its slot");
-            assert_eq!(record.credit_account_id, id(credit), "a record's credit account must match its slot");
-        }
+        let references: Vec<[u32; 2]> =
+            chunk.slots.iter().map(|[debit, credit]| [reference_of(*debit), reference_of(*credit)]).collect();
         let postings = Postings::of(&references, ids.len());
         Self { chunk, touches, ids, references, postings, part_posts: &chunk.part_posts }
     }
@@ -174,11 +183,22 @@ impl<'a> SegmentEncoder<'a> {
         next.pending_amount.checked_sub(record.amount).expect("a post cannot exceed the reserved amount")
     }
 
-    fn encode_blocks(&mut self, directory: &mut Directory, out: &mut Vec<u8>) {
+    fn check_accounts(&self, records: &[Transfer], references: &[[u32; 2]]) {
+        let id = |reference: &u32| self.ids.get(wide(*reference)).copied().unwrap_or_default();
+        for (record, [debit, credit]) in records.iter().zip(references) {
+            assert!(record.debit_account_id == id(debit), "a record's debit account must match its slot");
+            assert!(record.credit_account_id == id(credit), "a record's credit account must match its slot");
+        }
+    }
+
+    fn encode_blocks(&mut self, directory: &mut Directory, out: &mut Vec<u8>, visit: &mut BlockVisitor<'_>) {
         let chunk = self.chunk;
         let mut rows = BlockRows::new();
         for (number, records) in (0..=u8::MAX).zip(chunk.records.chunks_exact(BLOCK_RECORDS)) {
             let first = usize::from(number) * BLOCK_RECORDS;
+            self.check_accounts(records, &self.references[first..]);
+            directory.zone.add(records);
+            visit(narrow(first), records);
             let mut timestamps = Span { min: records[0].timestamp, max: records[0].timestamp };
             for (row, record) in records.iter().enumerate() {
                 let references = self.references[first + row];
@@ -207,7 +227,7 @@ impl<'a> SegmentEncoder<'a> {
 
     fn encode_accounts(&self, directory: &mut Directory, out: &mut Vec<u8>) {
         // Buffer the opening balance pages separately, because they follow all account pages.
-        let mut touches = Vec::with_capacity(out.capacity() / 2);
+        let mut touches = Vec::with_capacity(self.ids.len() * 24 + self.postings.blocks.len());
         let mut columns = OpeningRows::default();
         for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(PAGE_ACCOUNTS)) {
             let lines = self.page(first);

@@ -68,9 +68,8 @@ impl CodeFlow {
 /// bits.
 pub(crate) type SegmentSums = Option<Vec<CodeFlow>>;
 
-/// Returns the totals of these records.
-pub(crate) fn sums_of(records: &[Transfer]) -> SegmentSums {
-    let mut sums: Vec<CodeFlow> = Vec::new();
+/// Adds records to the totals.
+pub(crate) fn with_records(mut sums: Vec<CodeFlow>, records: &[Transfer]) -> SegmentSums {
     let mut last = 0;
     for record in records {
         let flow = CodeFlow::of(record.ledger.get(), record.code.get(), record.flags, record.amount);

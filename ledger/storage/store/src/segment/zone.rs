@@ -76,23 +76,30 @@ fn add_to_list(listed: &mut Option<Vec<u32>>, value: u32) {
 }
 
 impl Zone {
-    /// Computes the zone of these records, of which there must be at least one.
-    pub(crate) fn of(records: &[Transfer]) -> Self {
-        let first = records.first().expect("a segment has records");
-        let mut zone =
-            Self { timestamps: Span::of(first.timestamp), ids: None, transfers: 0, fields: None, sums: None };
+    /// Returns the zone of a segment whose first record, still to be added, has this timestamp.
+    pub(crate) fn starting_at(timestamp: Timestamp) -> Self {
+        Self {
+            timestamps: Span::of(timestamp),
+            ids: None,
+            transfers: 0,
+            fields: None,
+            sums: Some(Vec::new()),
+        }
+    }
+
+    /// Extends the zone by these records.
+    pub(crate) fn add(&mut self, records: &[Transfer]) {
         for record in records {
-            zone.timestamps.widen(record.timestamp);
+            self.timestamps.widen(record.timestamp);
             if !record.id.is_zero() {
-                zone.ids.get_or_insert(Span::of(record.id)).widen(record.id);
+                self.ids.get_or_insert(Span::of(record.id)).widen(record.id);
             }
             if record.is_transfer() {
-                zone.transfers += 1;
-                zone.fields.get_or_insert_with(|| Fields::of(record)).widen(record);
+                self.transfers += 1;
+                self.fields.get_or_insert_with(|| Fields::of(record)).widen(record);
             }
         }
-        zone.sums = sums::sums_of(records);
-        zone
+        self.sums = self.sums.take().and_then(|sums| sums::with_records(sums, records));
     }
 
     /// Returns whether a transfer in the segment may match the filter; `false` is definite.
