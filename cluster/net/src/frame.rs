@@ -7,7 +7,7 @@
 //! ```
 
 use crate::NetError;
-use bytes::{Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
@@ -19,8 +19,11 @@ const MAGIC: [u8; 4] = *b"FEN1";
 /// Parts of at least this size are written without copying; smaller ones are buffered first.
 const COALESCE_BELOW_BYTES: usize = 16 * 1024;
 /// Maximum buffer that a reader allocates before any body bytes arrive, so that a declared length alone
-/// cannot exhaust memory.
-const RESERVE_BYTES_MAX: usize = 256 * 1024;
+/// cannot exhaust memory. A full batch of transfers fits, so it is not copied to a larger buffer.
+const RESERVE_BYTES_MAX: usize = 1_280 * 1024;
+/// A received body ends at a multiple of this from the start of its buffer. Log entries are at the end of a body and
+/// have such a length, so their records are aligned and can be applied in place.
+const BODY_END_ALIGNMENT: usize = 16;
 
 /// The kind of traffic that a connection carries. Each kind has its own connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -236,14 +239,20 @@ async fn read_rest<R: AsyncRead + Unpin>(
     if bytes > limit {
         return Err(NetError::TooLarge { bytes, limit });
     }
-    let mut body = BytesMut::with_capacity(bytes.min(RESERVE_BYTES_MAX));
+    let padding = bytes.next_multiple_of(BODY_END_ALIGNMENT) - bytes;
+    let padded_bytes = padding + bytes;
+    let mut body = BytesMut::with_capacity(padded_bytes.min(RESERVE_BYTES_MAX));
+    body.resize(padding, 0);
     let mut rest = stream.take(u64::from(u32_at(12)));
-    while body.len() < bytes {
-        body.reserve((bytes - body.len()).min(body.len().max(RESERVE_BYTES_MAX)));
+    while body.len() < padded_bytes {
+        if body.len() == body.capacity() {
+            body.reserve((padded_bytes - body.len()).min(body.len()));
+        }
         if rest.read_buf(&mut body).await? == 0 {
             return Err(NetError::Malformed("the stream ended in the middle of a frame"));
         }
     }
+    body.advance(padding);
     if crc32c::crc32c(&body) != u32_at(28) {
         return Err(NetError::Malformed("body checksum mismatch"));
     }

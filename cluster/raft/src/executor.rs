@@ -9,7 +9,7 @@
 //! senders are dropped and it has processed every job sent.
 
 use crate::any_result::{AnyResult, downcast_result};
-use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TryRecvError};
+use crossbeam_channel::{Receiver, Select, Sender, TryRecvError};
 use fen_store::background::lower_priority;
 use std::future::Future;
 use std::io;
@@ -212,13 +212,7 @@ pub(crate) struct Queue<T> {
 impl<T> Queue<T> {
     /// Returns the next job, or `None` on timeout.
     pub(crate) async fn next_within(&self, timeout: Duration) -> Result<Option<T>, Closed> {
-        let Some(notify) = &self.notify else {
-            return match self.jobs.recv_timeout(timeout) {
-                Ok(job) => Ok(Some(job)),
-                Err(RecvTimeoutError::Timeout) => Ok(None),
-                Err(RecvTimeoutError::Disconnected) => Err(Closed),
-            };
-        };
+        let Some(notify) = &self.notify else { return self.block_for_next(timeout) };
         loop {
             match self.jobs.try_recv() {
                 Ok(job) => return Ok(Some(job)),
@@ -230,6 +224,18 @@ impl<T> Queue<T> {
                 }
             }
         }
+    }
+
+    /// Parks the thread until there is a job. `recv_timeout` would first yield the CPU several times, which on a busy
+    /// node costs a context switch each.
+    fn block_for_next(&self, timeout: Duration) -> Result<Option<T>, Closed> {
+        if let Some(job) = self.try_next() {
+            return Ok(Some(job));
+        }
+        let mut select = Select::new();
+        select.recv(&self.jobs);
+        let Ok(operation) = select.select_timeout(timeout) else { return Ok(None) };
+        operation.recv(&self.jobs).map(Some).map_err(|_| Closed)
     }
 
     /// Returns the next job if one is already queued.

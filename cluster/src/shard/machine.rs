@@ -10,6 +10,7 @@
 //! Background workers seal chunks and write checkpoints (`machine/sealer.rs`,
 //! `machine/checkpoint_writer.rs`). On a full disk they wait for space while reads continue.
 
+mod aligned_buffer;
 mod checkpoint_writer;
 pub(crate) mod followed;
 mod free_memory;
@@ -32,6 +33,7 @@ use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::slot_ownership::{self, OwnershipPages};
 use crate::shard::snapshot::{CheckpointRequest, ClearingSlots, Snapshot, Stage, install};
+use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
 use checkpoint_writer::{CheckpointStep, CheckpointWriter};
 use fen_api::wire::PictureCut;
@@ -101,8 +103,7 @@ pub struct ShardMachine {
     scheduled_reads: Vec<(u64, MachineRead)>,
     /// The reads scheduled to run after the last entry up to a log time.
     cut_reads: Vec<(u64, MachineRead)>,
-    /// A scratch buffer. Log bytes are unaligned, but the book needs aligned records.
-    aligned: Vec<u128>,
+    aligned: AlignedBuffer,
     /// The expiry time of the next pending transfer. The proposer reads it to advance time.
     next_expiry: Arc<AtomicU64>,
     witness: Option<Arc<dyn ApplyObserver>>,
@@ -271,13 +272,7 @@ impl ShardMachine {
     }
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
-        let bytes = command.body.len();
-        let word_count = bytes.div_ceil(size_of::<u128>());
-        if self.aligned.len() < word_count {
-            self.aligned.resize(word_count, 0);
-        }
-        let body = &mut self.aligned.as_mut_bytes()[..bytes];
-        body.copy_from_slice(&command.body);
+        let body = self.aligned.align(&command.body);
         let response = self.books.apply(timestamp, command.kind, body)?;
         if [split_command::kind::TAKE_OVER, split_command::kind::RESUME].contains(&command.kind) {
             self.release_unserved_memory();
