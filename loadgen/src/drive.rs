@@ -304,7 +304,7 @@ impl Driver<'_> {
 
     /// Looks up the command's accounts and reads the last 100 entries of one of them.
     fn read(&self, batch: u64, timing: &mut Timing) -> LoadResult<()> {
-        let ids = self.load.stream.accounts(batch);
+        let ids = self.load.stream.accounts_to_look_up(batch);
         let Some(first) = ids.first() else { return Ok(()) };
         let started = Instant::now();
         self.target.accounts(&ids)?;

@@ -30,6 +30,7 @@ pub mod html;
 pub mod loans;
 pub mod machine;
 pub mod measure;
+mod overdrafts;
 pub mod overload;
 mod payment_file;
 pub mod plan;

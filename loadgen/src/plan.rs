@@ -114,6 +114,15 @@ pub enum Hosting {
     TlsServers,
 }
 
+/// The constraint on the balances of a transfer workload's accounts.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum BalanceRule {
+    /// Balances may have any sign and size, as in TigerBeetle's benchmark.
+    Unlimited,
+    /// Every debit is checked against an overdraft limit, which is too large to be reached.
+    OverdraftLimit,
+}
+
 /// The parameters of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Plan {
@@ -129,6 +138,8 @@ pub struct Plan {
     pub fields: RecordFields,
     /// In the day-end scenario, whether all loans fall due on one day instead of a thirtieth on each.
     pub all_due: bool,
+    /// The constraint on the accounts' balances.
+    pub balances: BalanceRule,
     /// The number of shards.
     pub shards: u32,
     /// The number of accounts.
@@ -196,6 +207,7 @@ impl Plan {
             own_connections: scenario.posts_transfers(),
             fields: if scenario.posts_transfers() { RecordFields::Filled } else { RecordFields::Zero },
             all_due: false,
+            balances: BalanceRule::Unlimited,
             shards: 1,
             accounts: if scenario == Scenario::Interest { 1_000_000 } else { 10_000 },
             loans,
@@ -329,7 +341,7 @@ impl Plan {
             return invalid("--rate: 1 to 10,000,000 commands a second".to_owned());
         }
         if self.seed == 0 {
-            return invalid("--seed 0: a seed is not zero".to_owned());
+            return invalid("--seed must not be 0".to_owned());
         }
         Ok(())
     }
@@ -348,7 +360,7 @@ impl Plan {
             return invalid("shards and failover require a cluster: pass --replicas 3");
         }
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
-            return invalid("--crossing needs shards to cross between: say --replicas 3 --shards 2");
+            return invalid("--crossing needs shards to cross between: pass --replicas 3 --shards 2");
         }
         if !(1..=64).contains(&self.processes) {
             return invalid("--processes is 1 to 64");
@@ -357,6 +369,9 @@ impl Plan {
             matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
         if self.duration().is_some() && !is_transfer_scenario {
             return invalid("--duration applies only to transfers, singles, mixed and scale");
+        }
+        if self.balances == BalanceRule::OverdraftLimit && !is_transfer_scenario {
+            return invalid("--balance-limits applies only to transfers, singles and mixed");
         }
         if self.processes > 1 && !is_transfer_scenario {
             return invalid(

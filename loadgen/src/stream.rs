@@ -19,7 +19,7 @@ pub trait CommandStream: Sync {
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64>;
 
     /// Returns the accounts that a client looks up after the command, in scenarios with reads.
-    fn accounts(&self, _batch: u64) -> Vec<AccountId> {
+    fn accounts_to_look_up(&self, _batch: u64) -> Vec<AccountId> {
         Vec::new()
     }
 }
@@ -50,7 +50,7 @@ impl CommandStream for Workload {
         }))
     }
 
-    fn accounts(&self, batch: u64) -> Vec<AccountId> {
+    fn accounts_to_look_up(&self, batch: u64) -> Vec<AccountId> {
         self.generate_batch(batch).take(100).map(|(_, order)| self.account_id(order.debit)).collect()
     }
 }

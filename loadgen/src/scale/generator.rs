@@ -5,7 +5,7 @@
 //! workload and never borrows.
 
 use super::nodes::ScaleCluster;
-use super::pace::{self, LeaderCommand, PacedResult, SendSchedule};
+use super::pace::{self, PacedResult, SendSchedule, ShardCommand};
 use super::plan::{ScalePlan, ScaleWorkload};
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
@@ -76,7 +76,7 @@ impl<'a> ShardLoad<'a> {
                         Account { id: account.id, ledger: YUAN, code: Code::new(1), ..Account::default() };
                     fill_account(plain, &mut load.random)
                 });
-                LeaderCommand::Accounts(accounts.collect())
+                ShardCommand::Accounts(accounts.collect())
             })?;
         }
         Ok(load)
@@ -86,7 +86,7 @@ impl<'a> ShardLoad<'a> {
     pub(super) fn send(
         &mut self,
         schedule: SendSchedule,
-        command: &mut dyn FnMut(&mut Self, usize, u32) -> LeaderCommand,
+        command: &mut dyn FnMut(&mut Self, usize, u32) -> ShardCommand,
     ) -> LoadResult<PacedResult> {
         let result = pace::send(self.cluster, schedule, &mut |shard, number| command(self, shard, number))?;
         for (status, count) in &result.failures {
@@ -141,7 +141,7 @@ impl<'a> ShardLoad<'a> {
         schedule: SendSchedule,
     ) -> LoadResult<PacedResult> {
         self.send(schedule, &mut |load, shard, _| {
-            LeaderCommand::Transfers((0..load.batch).map(|_| load.random_transfer(workload, shard)).collect())
+            ShardCommand::Transfers((0..load.batch).map(|_| load.random_transfer(workload, shard)).collect())
         })
     }
 

@@ -13,7 +13,7 @@
 //! without the ledger's schedules; principals are chosen so that nothing is rounded.
 
 use super::generator::ShardLoad;
-use super::pace::{LeaderCommand, PacedResult, SendSchedule};
+use super::pace::{PacedResult, SendSchedule, ShardCommand};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{Borrowers, PRODUCT, Terms, day, rate};
 use crate::payment_file::FileSubmission;
@@ -102,7 +102,7 @@ pub(super) fn prepare(load: &mut ShardLoad<'_>) -> LoadResult<()> {
             let borrowers = (first..count).take(EVENTS_MAX);
             let funding =
                 borrowers.map(|borrower| load.transfer((shard, 0), (shard, borrower), OPENING_BALANCE));
-            LeaderCommand::Transfers(funding.collect())
+            ShardCommand::Transfers(funding.collect())
         })?;
     }
     close_day(load)
@@ -123,7 +123,7 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
             let loans: Vec<ShortLoan> = (0..load.batch).map(|_| new_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.disbursement(load.today)).collect();
             batches[shard].push(loans);
-            LeaderCommand::Loans(LoanCommand::Orders(orders))
+            ShardCommand::Loans(LoanCommand::Orders(orders))
         })?;
     let file_items = send_files(load, (u64::from(disbursed.commands) * u64::from(load.batch)).div_ceil(2))?;
     close_day(load)?;
@@ -132,12 +132,12 @@ pub(super) fn send(load: &mut ShardLoad<'_>, schedule: SendSchedule) -> LoadResu
         load.send(schedule.with_commands(2 * disbursed.commands), &mut |load, shard, number| {
             let loans = &batches[shard][usize::try_from(number / 2).unwrap_or(0)];
             if number % 2 == 1 {
-                return LeaderCommand::LookUpLoans(
+                return ShardCommand::LookUpLoans(
                     loans.iter().take(LOOK_UPS_MAX).map(|loan| loan.id).collect(),
                 );
             }
             repayments += loans.len() as u64;
-            LeaderCommand::Loans(LoanCommand::Orders(
+            ShardCommand::Loans(LoanCommand::Orders(
                 loans.iter().map(|loan| loan.repayment(load.today)).collect(),
             ))
         })?;

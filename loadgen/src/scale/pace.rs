@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 /// A command for one shard.
-pub(super) enum LeaderCommand {
+pub(super) enum ShardCommand {
     Accounts(Vec<Account>),
     Transfers(Vec<Transfer>),
     Loans(LoanCommand),
@@ -100,7 +100,7 @@ impl PacedResult {
 pub(super) fn send(
     cluster: &ScaleCluster,
     schedule: SendSchedule,
-    command: &mut dyn FnMut(usize, u32) -> LeaderCommand,
+    command: &mut dyn FnMut(usize, u32) -> ShardCommand,
 ) -> LoadResult<PacedResult> {
     let shards = u32::from(cluster.size());
     cluster.admin.block_on(async {
@@ -136,7 +136,7 @@ pub(super) fn send(
 
 /// Executes a command. Returns its number of operations and the statuses of those that failed. `exists` is a
 /// success, because it is the response to a retry.
-async fn execute(client: &Client, command: LeaderCommand) -> LoadResult<(usize, Vec<String>)> {
+async fn execute(client: &Client, command: ShardCommand) -> LoadResult<(usize, Vec<String>)> {
     fn failures<'a>(
         statuses: impl ExactSizeIterator<Item = &'a str>,
         successes: [&str; 2],
@@ -144,22 +144,22 @@ async fn execute(client: &Client, command: LeaderCommand) -> LoadResult<(usize, 
         (statuses.len(), statuses.filter(|status| !successes.contains(status)).map(str::to_owned).collect())
     }
     Ok(match command {
-        LeaderCommand::Accounts(accounts) => failures(
+        ShardCommand::Accounts(accounts) => failures(
             client.create_accounts(&accounts).await?.iter().map(|outcome| outcome.status.name()),
             [CreateAccountStatus::Created.name(), CreateAccountStatus::Exists.name()],
         ),
-        LeaderCommand::Transfers(transfers) => failures(
+        ShardCommand::Transfers(transfers) => failures(
             client.create_transfers(&transfers).await?.iter().map(|outcome| outcome.status.name()),
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
         ),
-        LeaderCommand::Loans(command) => {
+        ShardCommand::Loans(command) => {
             let wire::LoanReply { results, .. } = client.loans(&command).await?;
             failures(
                 results.iter().map(|result| result.name.as_str()),
                 [LoanStatus::Created.name(), LoanStatus::Exists.name()],
             )
         }
-        LeaderCommand::LookUpLoans(ids) => {
+        ShardCommand::LookUpLoans(ids) => {
             let found = client.lookup_loans(&ids).await?;
             let missing = found.iter().filter(|loan| loan.is_none());
             (found.len(), missing.map(|_| "loan_not_found".to_owned()).collect())

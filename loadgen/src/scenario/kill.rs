@@ -110,7 +110,7 @@ pub(super) fn kill_mid_load(
         let waited = halfway.recv();
         let killed = waited
             .map_err(|_| LoadError::Process("the load ended before the kill".to_owned()))
-            .and_then(|()| kill(plan, processes, cluster, &tracker));
+            .and_then(|()| kill_leader_or_all_nodes(plan, processes, cluster, &tracker));
         let result = driver.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
         killed?;
         result?
@@ -125,7 +125,7 @@ pub(super) fn kill_mid_load(
     Ok(result)
 }
 
-fn kill(
+fn kill_leader_or_all_nodes(
     plan: &Plan,
     processes: &mut LocalCluster,
     cluster: &Cluster,

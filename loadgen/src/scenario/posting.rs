@@ -8,6 +8,8 @@ use crate::deployment::{Deployment, RunHost};
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts};
 use crate::error::LoadResult;
 use crate::measure::{loopback_bytes, process_cpu, ratio, to_f64, wait_for_background_work};
+use crate::overdrafts::open_accounts_with_limits;
+use crate::plan::BalanceRule;
 use crate::report::{RunReport, rate, rounded};
 use crate::workload::Workload;
 
@@ -24,7 +26,12 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     let workload = plan.workload();
 
     report.rss_empty_bytes = site.usage().resident;
-    open_accounts(site.target(), &workload, progress)?;
+    if plan.balances == BalanceRule::OverdraftLimit {
+        open_accounts_with_limits(site.target(), &workload, progress)?;
+        report.setting.push_str("; every debit is checked against a balance limit");
+    } else {
+        open_accounts(site.target(), &workload, progress)?;
+    }
     if site.data_dir().is_some() {
         let growth_bytes = site.usage().resident.saturating_sub(report.rss_empty_bytes);
         let records = to_f64(plan.accounts) * f64::from(plan.replicas);
@@ -137,6 +144,11 @@ mod tests {
                 transfers,
                 clients,
                 rejected_percent: if scenario == Scenario::Transfers { 3 } else { 0 },
+                balances: if scenario == Scenario::Mixed {
+                    BalanceRule::OverdraftLimit
+                } else {
+                    BalanceRule::Unlimited
+                },
                 data: Some(data_dir.path().to_owned()),
                 ..Plan::of(scenario)
             };

@@ -15,7 +15,7 @@ use clap::{Args, ValueEnum};
 use fen_api::Client;
 use fen_loadgen::clients::ClientTask;
 use fen_loadgen::deployment::{ExternalCluster, RunHost};
-use fen_loadgen::plan::Hosting;
+use fen_loadgen::plan::{BalanceRule, Hosting};
 use fen_loadgen::scenario::files::FileKind;
 use fen_loadgen::scenario::restart::{self, RestartRole};
 use fen_loadgen::scenario::{self, Plan, Scenario};
@@ -49,8 +49,8 @@ const OWN_CONNECTIONS_MAX: u32 = 256;
 
 transfers    large batches, as fast as possible
 singles      many clients, each with one transfer at a time
-mixed        transfers, reservations and their ends, look-ups and statements together
-restart      kill a process under load, and measure how soon another one serves its books
+mixed        transfers, reservations with their posts and voids, look-ups and statements together
+restart      kill a process under load, and measure how soon another one serves its ledger
 disburse     disburse microloans, one to each borrower
 repay        every borrower pays the first instalment when it is due
 day-end      close half a month day by day, with a thirtieth of the loans due each day, while transfers run
@@ -59,17 +59,18 @@ batch        process a payment file, then another one beside single transfers
 failover     kill the leader of three nodes under load
 shenzhen     a month of a city: a salary day, evenings of shopping, 900,000 loans disbursed a day among 11,679,400
              borrowers, day-ends, and with --replicas 3 a leader killed on salary day; scaled by --loans
-receivables  pass on parts of what 1,000 buyers owe
-decisions    decide loans by a model of 1,200 features and 300 trees, and pay each out in the same call
+receivables  assign parts of the receivables on 1,000 buyers
+decisions    decide loans by a model of 1,200 features and 300 trees, and disburse each in the same call
 scale        the same load per shard on clusters of --nodes processes, one shard each; --accounts and --rate
              are per shard, and --duration is the length of each measurement
 overload     offer a leader three times its capacity, in commands of --batch transfers (100), for --duration (10)
 aging        years of a microloan bank with a constant open portfolio: memory, throughput and restart time per year
 compare      compare two reports
 
-With one replica the ledger runs in this process, unless --server is given; with more, each node is a process on this machine. Books are durable, in a temporary directory that is
-deleted afterwards unless --data names one.
+With one replica the ledger runs in this process, unless --server is given; with more, each node is a process on this machine. The ledger
+is durable, in a temporary directory that is deleted afterwards unless --data names one.
 Exit codes: 0 the ledger holds exactly what was acknowledged, 1 it does not, and no results are printed.")]
+#[allow(clippy::struct_excessive_bools, reason = "each is an independent command-line flag")]
 pub(crate) struct Arguments {
     /// The workload.
     #[arg(value_enum)]
@@ -86,6 +87,9 @@ pub(crate) struct Arguments {
     /// Run servers with mutual TLS, for clients and between nodes.
     #[arg(long, conflicts_with = "endpoint")]
     tls: bool,
+    /// Give every account an overdraft limit, against which each debit is checked.
+    #[arg(long)]
+    balance_limits: bool,
     /// The user-data fields and the code of transfers [default: filled].
     #[arg(long, value_enum)]
     fields: Option<FieldsName>,
@@ -288,6 +292,7 @@ impl Arguments {
                 }),
             fields: if self.fields == Some(FieldsName::Zero) { RecordFields::Zero } else { defaults.fields },
             all_due: self.all_due,
+            balances: if self.balance_limits { BalanceRule::OverdraftLimit } else { BalanceRule::Unlimited },
             replicas: self.replicas.unwrap_or(defaults.replicas),
             shards: self.shards.unwrap_or(defaults.shards),
             accounts: self.accounts.unwrap_or(defaults.accounts),

@@ -85,6 +85,7 @@ pub(super) fn single_run_options(arguments: &Arguments) -> impl Iterator<Item = 
         ("--connections", arguments.connections.is_some()),
         ("--server", arguments.server),
         ("--tls", arguments.tls),
+        ("--balance-limits", arguments.balance_limits),
         ("--all-due", arguments.all_due),
     ];
     options.into_iter().filter_map(|(name, is_given)| is_given.then_some(name))
