@@ -5,7 +5,7 @@ use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
 use fen_book::loan::sale::is_sale_result_account;
 use fen_book::microfinance::{
-    PARTY_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
+    CROSS_SHARD_GUARANTEE_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
     TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
 use fen_book::purpose::REMAINDER_CODE;
@@ -28,7 +28,7 @@ const POSTINGS: [(u16, &str); 15] = [
     (TAKINGS_REPAYMENT_CODE, "takings loan repayment"),
     (TAKINGS_WRITE_OFF_CODE, "takings loan written off"),
     (PROVISION_CODE, "provision adjusted"),
-    (PARTY_PAYMENT_CODE, "loan guarantee called"),
+    (CROSS_SHARD_GUARANTEE_PAYMENT_CODE, "loan guarantee called"),
 ];
 
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.

@@ -61,7 +61,7 @@ impl Mode {
 
 /// The record of when, and by whom, grant enforcement was enabled.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-struct Closed {
+struct EnforcementStart {
     at: u64,
     by: Principal,
 }
@@ -77,7 +77,7 @@ struct AccessState {
     /// Maps each alias to the person that it belongs to.
     people: BTreeMap<Principal, Principal>,
     grants: Vec<Grant>,
-    closed: Option<Closed>,
+    closed: Option<EnforcementStart>,
     proposals: Proposals,
     /// Number of changes to permissions, which must be propagated to the shards.
     grants_version: u32,
@@ -398,7 +398,7 @@ impl Access {
                  grants; currently: {officers}"
             ));
         }
-        self.kept.closed = Some(Closed { at, by });
+        self.kept.closed = Some(EnforcementStart { at, by });
         self.kept.grants_version = self.kept.grants_version.saturating_add(1);
         Ok(())
     }

@@ -30,7 +30,7 @@ use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
 use fen_payments::ledger::LedgerError;
-use fen_workflows::files::{Due, FileEvent, FilesError, LoadedRules, ReportFormat as Answer};
+use fen_workflows::files::{DueWork, FileEvent, FilesError, LoadedRules, ReportFormat as Answer};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -460,8 +460,8 @@ pub(crate) fn run_files(
     let mut exit = Exit::Done;
     let next_on = bank.files().for_each_due(rules, |due| {
         let entry = match due {
-            Due::File(entry) => entry,
-            Due::Standing(error) => {
+            DueWork::File(entry) => entry,
+            DueWork::Unauthorised(error) => {
                 eprintln!("{}", translate!("cli-batch-due-standing-instructions-were-skipped", error));
                 eprintln!("  {}", text!("cli-batch-user-with-releaser-role-can-execute-them"));
                 exit = Exit::Rejected;

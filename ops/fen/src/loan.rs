@@ -202,10 +202,11 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
     let in_advance = Some(loan.interest_paid_in_advance()).filter(|interest| interest.0 > 0);
     amounts.extend(in_advance.map(|interest| (text!("cli-loan-interest-paid-in-advance"), interest)));
     amounts.push((text!("cli-loan-settlement-amount-today"), loan.payoff));
-    let future_charges = loan.future_charges().filter(|future_charges| future_charges.0 != 0);
-    amounts.extend(
-        future_charges.map(|future_charges| (text!("cli-loan-future-interest-and-fees"), future_charges)),
-    );
+    let future_interest_and_fees =
+        loan.future_interest_and_fees().filter(|future_interest_and_fees| future_interest_and_fees.0 != 0);
+    amounts.extend(future_interest_and_fees.map(|future_interest_and_fees| {
+        (text!("cli-loan-future-interest-and-fees"), future_interest_and_fees)
+    }));
     if let Some(written_off) = &loan.given_up {
         amounts.extend([
             (text!("cli-common-principal-written-off"), written_off.principal),

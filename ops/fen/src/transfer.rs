@@ -274,7 +274,7 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
             ))
         })?;
     }
-    let (id, outcome) = payment::reverse(connection.as_ref(), &paid)?;
+    let (id, outcome) = payment::reverse_operation_of(connection.as_ref(), &paid)?;
     let outcome = require_success(outcome)?;
     if fen_book::voucher::is_voucher(&paid) {
         let message = translate!("cli-voucher-reversed", id = print::id(paid.user_data_128));

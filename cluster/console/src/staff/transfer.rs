@@ -337,7 +337,7 @@ pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> P
     let result = run_action(&posted.session, move |connection| {
         let paid = connection.transfer(TransferId::new(number))?;
         let paid = paid.ok_or_else(|| FormError::of("", fill!(labels.no_payment, payment = id(number))))?;
-        let (reversal, outcome) = payment::reverse(connection, &paid)?;
+        let (reversal, outcome) = payment::reverse_operation_of(connection, &paid)?;
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));

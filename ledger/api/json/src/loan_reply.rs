@@ -197,7 +197,7 @@ impl LoanResponse {
     }
 
     /// Returns the future interest and fees in the schedule, beyond what is owed today.
-    pub fn future_charges(&self) -> Option<Minor> {
+    pub fn future_interest_and_fees(&self) -> Option<Minor> {
         let owed_today = self.owed_today?;
         let interest_and_fees = |parts: &ComponentAmounts| parts.interest.0 + parts.fees.0;
         Some(Minor(interest_and_fees(&self.balances) - interest_and_fees(&owed_today)))

@@ -77,8 +77,8 @@ impl Key {
         variants
     }
 
-    /// Returns the variants in which a time has lost or gained seconds. Spreadsheets omit the seconds after a
-    /// date.
+    /// Returns this key's variants with seconds added to or removed from its time. Spreadsheets omit the seconds
+    /// in cells with a date and a time.
     pub(crate) fn seconds_variants(&self) -> Vec<String> {
         if timed_cell(&self.text).is_none() {
             return Vec::new();

@@ -17,13 +17,13 @@ pub(crate) struct Evidence {
     /// inconsistent.
     checked: u64,
     broken: u64,
-    debits: Direction,
-    credits: Direction,
+    debits: SignCheckCounts,
+    credits: SignCheckCounts,
 }
 
 /// Counts for the rows that move money in one direction.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-struct Direction {
+struct SignCheckCounts {
     /// Rows whose balance is consistent.
     consistent: u64,
     /// Rows whose balance would be consistent with the opposite sign, and the line of the first one.
@@ -61,7 +61,7 @@ impl Evidence {
             [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]
         {
             if direction.inverted * INVERTED_RATIO > direction.inverted + direction.consistent {
-                let Direction { inverted, line, .. } = direction;
+                let SignCheckCounts { inverted, line, .. } = direction;
                 return Some((
                     format!(
                         "by the printed balances, {inverted} {parsed_as} are {actual} (the first on \

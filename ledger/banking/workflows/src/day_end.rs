@@ -3,7 +3,7 @@
 //!
 //! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
-use crate::files::{Due, FilesError, LoadedRules, PaymentFiles};
+use crate::files::{DueWork, FilesError, LoadedRules, PaymentFiles};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
@@ -112,8 +112,8 @@ fn run_due_files(
 ) -> Result<Option<BusinessDate>, FilesError> {
     payment_files.for_each_due(taken, |due| {
         let entry = match due {
-            Due::File(entry) => entry,
-            Due::Standing(error) => {
+            DueWork::File(entry) => entry,
+            DueWork::Unauthorised(error) => {
                 progress.skipped.push(("standing instructions".to_owned(), error.to_string()));
                 return;
             }

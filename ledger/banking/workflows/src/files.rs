@@ -56,11 +56,11 @@ pub struct PaymentFiles<'b> {
 
 /// Work that is due on the business date.
 #[derive(Debug)]
-pub enum Due<'e> {
+pub enum DueWork<'e> {
     /// A file with items to execute.
     File(&'e BatchEntry),
     /// Standing instructions that the caller is not authorised to run.
-    Standing(FilesError),
+    Unauthorised(FilesError),
 }
 
 /// A progress event during file processing.
@@ -148,7 +148,7 @@ impl LoadedRules {
         &self.rules
     }
 
-    /// Returns the current date and minute in the bank's time zone.
+    /// Returns the wall-clock date and minute of the day in the bank's time zone.
     fn now(&self) -> (Day, u16) {
         now(&self.rules)
     }
@@ -579,18 +579,18 @@ impl<'b> PaymentFiles<'b> {
     pub fn for_each_due(
         &self,
         loaded_rules: &LoadedRules,
-        mut each: impl FnMut(Due<'_>),
+        mut each: impl FnMut(DueWork<'_>),
     ) -> Result<Option<BusinessDate>, FilesError> {
         let next_standing = match self.register_standing(loaded_rules) {
             Err(error) if error.is_permission_denied() => {
-                each(Due::Standing(error));
+                each(DueWork::Unauthorised(error));
                 None
             }
             entered => entered?.map(|day| BusinessDate::new(day.number())),
         };
         let business_date = self.books.business_date()?;
         let is_due = |entry: &BatchEntry| business_date.is_none_or(|today| entry.next_on <= today);
-        self.runnable()?.iter().filter(|entry| is_due(entry)).for_each(|entry| each(Due::File(entry)));
+        self.runnable()?.iter().filter(|entry| is_due(entry)).for_each(|entry| each(DueWork::File(entry)));
         let is_later = |entry: &BatchEntry| business_date.is_some_and(|today| entry.next_on > today);
         let later = self.runnable()?.into_iter().filter(is_later).map(|entry| entry.next_on);
         Ok(later.chain(next_standing).min())

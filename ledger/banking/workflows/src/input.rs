@@ -93,9 +93,18 @@ pub fn disbursement(
     }))
 }
 
-/// Builds a charge. Without a due date it is due on its effective date, `on`.
-pub fn charge(kind: ChargeKind, amount: Amount, due_on: Option<Day>, on: Option<Day>) -> LoanAction {
-    LoanAction::Charge { kind, amount, due_on: due_on.or(on).map(business_date).unwrap_or_default() }
+/// Builds a charge. Without a due date it is due on `default_due_on`, its effective date.
+pub fn charge(
+    kind: ChargeKind,
+    amount: Amount,
+    due_on: Option<Day>,
+    default_due_on: Option<Day>,
+) -> LoanAction {
+    LoanAction::Charge {
+        kind,
+        amount,
+        due_on: due_on.or(default_due_on).map(business_date).unwrap_or_default(),
+    }
 }
 
 /// Pairs the old and the new date of a due date that moves.

@@ -75,7 +75,7 @@ fn resolve(reservation: u128, label: &str, flags: TransferFlags, minor: u128) ->
     (id, Transfer { id: TransferId::new(id), pending_id, amount, flags, ..Transfer::default() })
 }
 
-/// Posts `minor` units of a reservation and releases the rest. Returns the transfer with its id.
+/// Builds the transfer, with its id, that posts `minor` units of a reservation and releases the rest.
 pub fn post(reservation: u128, minor: u128) -> (u128, Transfer) {
     resolve(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
 }
@@ -88,7 +88,7 @@ pub fn posted(books: &dyn Connection, reservation: u128) -> Result<Option<Transf
     books.transfer(TransferId::new(FileIds::derived(reservation, "post")))
 }
 
-/// Voids a reservation. Returns the transfer with its id.
+/// Builds the transfer, with its id, that voids a reservation.
 pub fn release(reservation: u128) -> (u128, Transfer) {
     resolve(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
@@ -99,7 +99,10 @@ pub fn release(reservation: u128) -> (u128, Transfer) {
 ///
 /// # Errors
 /// Same as [`pay`].
-pub fn reverse(books: &dyn Connection, payment: &Transfer) -> Result<(u128, CommandOutcome), OrderError> {
+pub fn reverse_operation_of(
+    books: &dyn Connection,
+    payment: &Transfer,
+) -> Result<(u128, CommandOutcome), OrderError> {
     if fen_book::voucher::is_voucher(payment) {
         if reversed_payment_id(payment).is_some() {
             return Err(
@@ -273,7 +276,7 @@ mod tests {
         // The entry's effective date is now in a closed period too.
         run(json!({"op": "close_period", "through": "2027-01-31"}));
         for status in ["created", "exists"] {
-            let (reversal, outcome) = reverse(books, &entry).unwrap();
+            let (reversal, outcome) = reverse_operation_of(books, &entry).unwrap();
             assert_eq!(outcome.status, status);
             let reversal = books.transfer(TransferId::new(reversal)).unwrap().unwrap();
             assert_eq!(

@@ -76,7 +76,7 @@ fn value(field: &'static str) -> BoxedStrategy<Value> {
 }
 
 /// Generates an object with the required fields and a random subset of the optional ones.
-fn object(
+fn json_object_strategy(
     required: &'static [&'static str],
     optional: &'static [&'static str],
 ) -> BoxedStrategy<Map<String, Value>> {
@@ -180,19 +180,19 @@ fn line() -> BoxedStrategy<Value> {
             _ => &["effective_on"],
         };
         let weight = if matches!(*op, "disburse" | "repay" | "reschedule") { 4 } else { 1 };
-        (weight, with_op(op, object(required, optional)))
+        (weight, with_op(op, json_object_strategy(required, optional)))
     });
-    let day_end = with_op("day_end", object(&["through"], &[]));
+    let day_end = with_op("day_end", json_object_strategy(&["through"], &[]));
     let further_draw = with_op(
         "disburse",
-        object(&["id", "loan_id", "product_id", "amount"], &["account_id", "effective_on"]),
+        json_object_strategy(&["id", "loan_id", "product_id", "amount"], &["account_id", "effective_on"]),
     );
     let others = [(4, day_end), (4, further_draw)];
     prop::strategy::Union::new_weighted(lines.chain(others).collect()).boxed()
 }
 
 fn product() -> BoxedStrategy<Value> {
-    object(&["period"], RULES)
+    json_object_strategy(&["period"], RULES)
         .prop_map(|mut fields| {
             fields.insert("op".to_owned(), Value::from("put_product"));
             fields.insert("ledger".to_owned(), json!(156));

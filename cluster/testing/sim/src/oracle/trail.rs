@@ -400,7 +400,10 @@ impl Tracer<'_> {
         match (paid.filter(Transfer::is_transfer), arrived) {
             (Some(paid), Some(arrived)) if arrived.is_transfer() => {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
-                    return self.fail(&requested, "the two sides settled differently");
+                    return self.fail(
+                        &requested,
+                        "the debited or credited amount differs from the requested amount",
+                    );
                 }
                 if !matches!(client_status, Status::Created | Status::Exists)
                     || client_timestamp != paid.timestamp
@@ -487,7 +490,8 @@ impl Tracer<'_> {
                     return self.fail(requested, "a pending transfer was settled by the cluster");
                 }
                 if posts(&record) != moved || (moved && record.amount != requested.amount) {
-                    return self.fail(requested, "the two sides settled differently");
+                    return self
+                        .fail(requested, "the debited or credited amount differs from the requested amount");
                 }
                 let amount = if moved { record.amount } else { fen_book::Amount::ZERO };
                 let settle = resolution(moved, Step::Settle, requested.id, amount);

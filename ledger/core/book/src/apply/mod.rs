@@ -29,7 +29,7 @@ use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus;
 
 impl Book {
-    /// Applies one log entry. `stamp` is the timestamp of its last event. See [`Command`].
+    /// Applies one log entry. `timestamp` is that of its last event. See [`Command`].
     ///
     /// # Panics
     /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are

@@ -46,7 +46,7 @@ pub const TAKINGS_WRITE_OFF_CODE: u16 = 9_505;
 /// The code of a change in provisions at day-end, from ageing or from cover.
 pub const PROVISION_CODE: u16 = 9_506;
 /// The code of a guarantor's or group member's payment for a loan on another shard, and of its refund.
-pub const PARTY_PAYMENT_CODE: u16 = 9_507;
+pub const CROSS_SHARD_GUARANTEE_PAYMENT_CODE: u16 = 9_507;
 
 /// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
 /// transfer, its own, and four for a repayment after it.

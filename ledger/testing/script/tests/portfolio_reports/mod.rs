@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// One of the bank's own accounts, which every shard has.
-const MARKET: &str = "0xffffffffffffffff0000000000000001";
+const SPENDING_CONTRA_ACCOUNT: &str = "0xffffffffffffffff0000000000000001";
 
 fn day(text: &str) -> Day {
     Day::parse(text).unwrap()
@@ -29,7 +29,7 @@ fn open_bank() -> Bank {
             "amortisation": "equal_principal", "penalty_multiple": if id == 3 { "0" } else { "1.5" }, "fees": fees})
     };
     let late_fee = json!({"late": {"amount": "500", "after_days": 5}});
-    let market = json!({"op": "create_accounts", "events": [{"id": MARKET, "ledger": 156, "code": 1}]});
+    let market = json!({"op": "create_accounts", "events": [{"id": SPENDING_CONTRA_ACCOUNT, "ledger": 156, "code": 1}]});
     for line in [product(1, Value::Null), product(2, late_fee), product(3, Value::Null), market] {
         assert_eq!(bank.run(&line), "created", "{line}");
     }
@@ -87,7 +87,7 @@ impl History {
             // What the borrower keeps pays the first minimums.
             let (id, spent) = (self.new_id(), amount / (1 + self.below(2)));
             self.send(&json!({"op": "create_transfers", "events": [{"id": id, "debit_account_id": loan,
-                "credit_account_id": MARKET, "amount": spent, "ledger": 156, "code": 1}]}));
+                "credit_account_id": SPENDING_CONTRA_ACCOUNT, "amount": spent, "ledger": 156, "code": 1}]}));
         }
         let known =
             Known { drawn_on: self.today, sold_on: None, officer: String::new(), branch: String::new() };

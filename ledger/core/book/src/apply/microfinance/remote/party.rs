@@ -4,7 +4,7 @@ use crate::apply::microfinance::posting::PostingDetails;
 use crate::book::Book;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::{MONEY_MAX, Money};
-use crate::microfinance::PARTY_PAYMENT_CODE;
+use crate::microfinance::CROSS_SHARD_GUARANTEE_PAYMENT_CODE;
 use crate::microfinance::remote::{LinkReport, LinkRequest, PartyCommitment, PartyRole, SecurityLink};
 use crate::quantity::{AccountSlot, Timestamp};
 
@@ -107,7 +107,7 @@ impl Book {
             let mut change = Position::default();
             change[Role::Clearing] = -amount;
             let (external, day) = (Some((slot, amount)), self.loans.today());
-            let details = PostingDetails { external, code: PARTY_PAYMENT_CODE, day, after };
+            let details = PostingDetails { external, code: CROSS_SHARD_GUARANTEE_PAYMENT_CODE, day, after };
             self.post_to_product((link.product_id, link.loan_id), &change, details);
         }
         amount
