@@ -14,7 +14,7 @@ const BATCH: usize = 8_189;
 type Record = [u8; 128];
 
 /// Creates a bank with a thousand tellers, the last of whom is returned and has this scope.
-fn bank(scope: &Scope) -> (Access, Principal) {
+fn access_with_tellers(scope: &Scope) -> (Access, Principal) {
     let mut access = Access::default();
     let teller = |number: usize| -> Principal { format!("clerk-{number}").parse().expect("a name") };
     for number in 0..1_000 {
@@ -58,7 +58,7 @@ fn check(criterion: &mut Criterion) {
     let records = vec![record; BATCH];
     let mut group = criterion.benchmark_group("check");
     for (name, scope) in [("everywhere", Scope::default()), ("within a scope", scope)] {
-        let (access, principal) = bank(&scope);
+        let (access, principal) = access_with_tellers(&scope);
         for records in [&records[..1], &records[..]] {
             group.throughput(Throughput::Elements(records.len() as u64));
             group.bench_function(format!("{} transfers, {name}", records.len()), |bencher| {

@@ -29,7 +29,7 @@ pub const GRANTS_MAX: usize = 65_536;
 /// entry of a shard's log.
 pub const SCOPE_MAX: usize = 256;
 /// The approximate size of a shard log entry that carries several grants.
-const UPDATE_BYTES: usize = 32 << 10;
+const GRANT_UPDATE_BYTES_TARGET: usize = 32 << 10;
 /// Maximum total size of the certificate revocation lists, in bytes: roughly ten thousand certificates.
 pub const REVOCATION_LISTS_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of principals.
@@ -195,7 +195,9 @@ impl Access {
     /// Returns a message for the caller if the change is rejected.
     pub fn change(&mut self, change: AccessChange) -> Result<(), String> {
         match change {
-            AccessChange::Order { order, by, at, proposal } => self.apply_order(order, by, at, proposal)?,
+            AccessChange::Order { order, by, at, proposal } => {
+                self.apply_access_command(order, by, at, proposal)?
+            }
             AccessChange::Close { by, at } => self.enforce(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
@@ -247,7 +249,7 @@ impl Access {
     }
 
     /// Grants or revokes a role. If grants are enforced, this requires maker-checker approval.
-    fn apply_order(
+    fn apply_access_command(
         &mut self,
         order: AccessCommand,
         by: Option<Principal>,
@@ -471,7 +473,7 @@ impl Access {
             let entitlement =
                 Entitlement { who: principal.clone(), person: state.people.get(principal).cloned(), roles };
             let length = serde_json::to_vec(&entitlement).map_or(0, |json| json.len());
-            if !changed.is_empty() && bytes + length > UPDATE_BYTES {
+            if !changed.is_empty() && bytes + length > GRANT_UPDATE_BYTES_TARGET {
                 break;
             }
             (bytes, version) = (bytes + length, changed_at);

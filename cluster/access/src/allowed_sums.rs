@@ -204,7 +204,7 @@ mod tests {
         (reply.outcome, reply.sums)
     }
 
-    fn give_back(sums: &mut AllowedSums, command: &str, amount: u128) -> (SumOutcome, Vec<DaySum>) {
+    fn return_amount(sums: &mut AllowedSums, command: &str, amount: u128) -> (SumOutcome, Vec<DaySum>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
         let reply =
             sums.apply(1, SumCommand::Return { person, command, amounts: sum(amount) }, |_| Vec::new());
@@ -230,15 +230,15 @@ mod tests {
     fn rejected_amount_is_returned_only_once() {
         let mut sums = AllowedSums::default();
         allow(&mut sums, "a", 0, 60);
-        assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Done, Vec::new()));
-        assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Before, Vec::new()));
+        assert_eq!(return_amount(&mut sums, "a", 60), (SumOutcome::Done, Vec::new()));
+        assert_eq!(return_amount(&mut sums, "a", 60), (SumOutcome::Before, Vec::new()));
         assert_eq!(
             allow(&mut sums, "a", 0, 60),
             (SumOutcome::Done, sum(60)),
             "a retry after a return counts again"
         );
         assert_eq!(
-            give_back(&mut sums, "b", 60),
+            return_amount(&mut sums, "b", 60),
             (SumOutcome::Before, sum(60)),
             "that command was never reserved"
         );

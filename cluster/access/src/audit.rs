@@ -29,8 +29,8 @@ use std::thread::JoinHandle;
 
 /// The capacity of the queue of lines waiting to be written.
 const QUEUE_CAPACITY: usize = 16_384;
-const PREFIX: &str = "audit-";
-const SUFFIX: &str = ".jsonl";
+const LOG_FILE_PREFIX: &str = "audit-";
+const LOG_FILE_SUFFIX: &str = ".jsonl";
 
 /// The retention limits of the audit log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -162,7 +162,7 @@ impl AuditQuery {
 
 /// A node's audit log. See the module documentation. Dropping it writes all queued lines.
 pub struct AuditLog {
-    queue: Option<SyncSender<Message>>,
+    queue: Option<SyncSender<WriterMessage>>,
     lost: Arc<AtomicU64>,
     writer: Mutex<Option<JoinHandle<()>>>,
     directory: PathBuf,
@@ -175,7 +175,7 @@ struct OpenFileOffsets {
     offsets: Vec<u32>,
 }
 
-enum Message {
+enum WriterMessage {
     /// A call and its time, in milliseconds since 1970.
     Line(u64, Box<AuditEntry>),
     /// Flushes all earlier lines, then replies with the offsets in the open file that match this key.
@@ -201,12 +201,12 @@ impl AuditLog {
         files.resume()?;
         let lost_count = lost.clone();
         let writer = std::thread::Builder::new().name("fen-audit".to_owned());
-        let writer = writer.spawn(move || write(&lines, files, &lost_count))?;
+        let writer = writer.spawn(move || run_writer(&lines, files, &lost_count))?;
         let closed = directory.to_owned();
         // Build missing indexes in the background. Until then, those files are scanned.
         std::thread::Builder::new()
             .name("fen-audit-index".to_owned())
-            .spawn(move || index_closed(&closed))?;
+            .spawn(move || index_closed_files(&closed))?;
         Ok(Self {
             queue: Some(queue),
             lost,
@@ -217,7 +217,8 @@ impl AuditLog {
 
     /// Records a call at the given time, in milliseconds since 1970. Never blocks.
     pub fn record(&self, at_ms: u64, entry: AuditEntry) {
-        let sent = self.queue.as_ref().map(|queue| queue.try_send(Message::Line(at_ms, Box::new(entry))));
+        let sent =
+            self.queue.as_ref().map(|queue| queue.try_send(WriterMessage::Line(at_ms, Box::new(entry))));
         if !matches!(sent, Some(Ok(()))) {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
@@ -233,7 +234,7 @@ impl AuditLog {
         let mut open = OpenFileOffsets::default();
         let key = query.key().map(|search_key| index::key(&search_key));
         if let Some(queue) = &self.queue
-            && queue.send(Message::Flush(key, done)).is_ok()
+            && queue.send(WriterMessage::Flush(key, done)).is_ok()
         {
             // A writer that has exited has already written all that it could.
             open = flushed.recv().unwrap_or_default();
@@ -253,12 +254,12 @@ impl Drop for AuditLog {
 }
 
 /// Lists the log files in a directory, oldest first.
-fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
+fn list_log_files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(directory)? {
         let path = entry?.path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        if name.starts_with(PREFIX) && name.ends_with(SUFFIX) {
+        if name.starts_with(LOG_FILE_PREFIX) && name.ends_with(LOG_FILE_SUFFIX) {
             files.push(path);
         }
     }
@@ -280,7 +281,7 @@ fn read_with_open_file(
     open: &OpenFileOffsets,
 ) -> io::Result<Vec<AuditEntry>> {
     let limit = if query.limit == 0 { usize::MAX } else { query.limit };
-    let (files, mut found) = (files(directory)?, Vec::new());
+    let (files, mut found) = (list_log_files(directory)?, Vec::new());
     for (position, path) in files.iter().enumerate().rev() {
         // A file's name gives its start time, and therefore the end time of the previous file.
         if files.get(position + 1).is_some_and(|next| start_time(next) < query.from.replace(':', "")) {
@@ -298,7 +299,7 @@ fn read_with_open_file(
             None => None,
         };
         let mut file_entries = match offsets {
-            Some(offsets) => lines_at(path, &offsets, query, limit - found.len())?,
+            Some(offsets) => matching_entries_at(path, &offsets, query, limit - found.len())?,
             None => scan(path, query, search_key.as_deref())?,
         };
         file_entries.append(&mut found);
@@ -313,7 +314,7 @@ fn read_with_open_file(
 /// Returns the time of a file's first line, without colons.
 fn start_time(path: &Path) -> String {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let at = name.strip_prefix(PREFIX).unwrap_or(name);
+    let at = name.strip_prefix(LOG_FILE_PREFIX).unwrap_or(name);
     at.rsplit_once('-').map_or(at, |(at, _)| at).to_owned()
 }
 
@@ -339,7 +340,12 @@ fn scan(path: &Path, query: &AuditQuery, search_key: Option<&str>) -> io::Result
 }
 
 /// Returns the latest lines at these offsets that match a query, oldest first.
-fn lines_at(path: &Path, offsets: &[u32], query: &AuditQuery, limit: usize) -> io::Result<Vec<AuditEntry>> {
+fn matching_entries_at(
+    path: &Path,
+    offsets: &[u32],
+    query: &AuditQuery,
+    limit: usize,
+) -> io::Result<Vec<AuditEntry>> {
     let (file, mut found) = (File::open(path)?, Vec::new());
     for offset in offsets.iter().rev() {
         if found.len() >= limit {
@@ -366,8 +372,8 @@ fn line_at(file: &File, mut offset: u64) -> io::Result<Option<AuditEntry>> {
 }
 
 /// Builds missing indexes for files that an earlier release wrote without them.
-fn index_closed(directory: &Path) -> io::Result<()> {
-    let mut files = files(directory)?;
+fn index_closed_files(directory: &Path) -> io::Result<()> {
+    let mut files = list_log_files(directory)?;
     // The last file is still open.
     files.pop();
     for lines in files.iter().filter(|lines| !index::path_of(lines).exists()) {
@@ -389,7 +395,7 @@ struct LogFiles {
 impl LogFiles {
     /// Reopens the last file for appending.
     fn resume(&mut self) -> io::Result<()> {
-        if let Some(last) = files(&self.directory)?.pop() {
+        if let Some(last) = list_log_files(&self.directory)?.pop() {
             let file = OpenOptions::new().append(true).open(&last)?;
             let mut length = file.metadata()?.len();
             let mut file = BufWriter::new(file);
@@ -425,9 +431,10 @@ impl LogFiles {
             // The file is scanned until a later start builds its index.
             self.path = PathBuf::new();
         }
-        let existing = files(&self.directory)?;
+        let existing = list_log_files(&self.directory)?;
         let name = |sequence: usize| {
-            self.directory.join(format!("{PREFIX}{}-{sequence:03}{SUFFIX}", at.replace(':', "")))
+            self.directory
+                .join(format!("{LOG_FILE_PREFIX}{}-{sequence:03}{LOG_FILE_SUFFIX}", at.replace(':', "")))
         };
         // Several files may start in the same millisecond.
         let path = (0..usize::MAX).map(name).find(|path| !path.exists()).unwrap_or_default();
@@ -448,11 +455,11 @@ impl LogFiles {
     }
 }
 
-fn write(lines: &Receiver<Message>, mut files: LogFiles, lost: &AtomicU64) {
+fn run_writer(lines: &Receiver<WriterMessage>, mut files: LogFiles, lost: &AtomicU64) {
     let mut next = lines.recv().ok();
     while let Some(message) = next {
         match message {
-            Message::Line(at_ms, mut entry) => {
+            WriterMessage::Line(at_ms, mut entry) => {
                 entry.at = format_timestamp(at_ms);
                 entry.lost = lost.swap(0, Ordering::Relaxed);
                 if files.add(&entry).is_err() {
@@ -461,7 +468,7 @@ fn write(lines: &Receiver<Message>, mut files: LogFiles, lost: &AtomicU64) {
                     files.open = None;
                 }
             }
-            Message::Flush(key, done) => {
+            WriterMessage::Flush(key, done) => {
                 let _unwritten = files.flush();
                 let matching = files.offsets.iter().filter(|(line_key, _)| Some(*line_key) == key);
                 let offsets = matching.map(|(_, offset)| *offset).collect();

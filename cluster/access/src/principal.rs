@@ -29,7 +29,7 @@ const HASH_MARKER: &str = ".sub-";
 const HASH_DIGITS: usize = 32;
 
 /// Returns whether a name has the form of those that [`Principal::from_subject`] derives.
-fn is_derived(name: &str) -> bool {
+fn is_derived_from_subject(name: &str) -> bool {
     name.rsplit_once(HASH_MARKER).is_some_and(|(_, hash)| {
         hash.len() == HASH_DIGITS && hash.bytes().all(|byte| byte.is_ascii_hexdigit())
     })
@@ -102,7 +102,7 @@ impl Principal {
     pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, String> {
         // A subject that imitates a derived name must not get that name's roles.
         if let Some(principal) =
-            Self::new(kind, subject).ok().filter(|principal| !is_derived(&principal.name))
+            Self::new(kind, subject).ok().filter(|principal| !is_derived_from_subject(&principal.name))
         {
             return Ok(principal);
         }
@@ -126,7 +126,7 @@ impl Principal {
     }
 
     /// Parses a name or a subject that a user typed.
-    fn from_typed(kind: PrincipalKind, text: &str) -> Result<Self, String> {
+    fn from_user_input(kind: PrincipalKind, text: &str) -> Result<Self, String> {
         match text.strip_prefix(SUBJECT_PREFIX) {
             Some(subject) => Self::from_subject(kind, subject),
             None if looks_like_subject(text) => Self::from_subject(kind, text),
@@ -195,13 +195,13 @@ impl FromStr for Principal {
     fn from_str(text: &str) -> Result<Self, String> {
         let text = text.trim();
         let Some((kind, name)) = text.split_once('/').filter(|_| !text.starts_with(SUBJECT_PREFIX)) else {
-            return Self::from_typed(PrincipalKind::Person, text);
+            return Self::from_user_input(PrincipalKind::Person, text);
         };
         let parsed_kind =
             PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
         let parsed_kind = parsed_kind
             .ok_or_else(|| format!("'{text}': the part before the / must be person, service or node"))?;
-        Self::from_typed(parsed_kind, name)
+        Self::from_user_input(parsed_kind, name)
     }
 }
 

@@ -73,19 +73,19 @@ pub struct Requesters {
 }
 
 /// The separator between requester and approver.
-const RELEASED_BY: &str = ", released by ";
+const APPROVER_SEPARATOR: &str = ", released by ";
 
 impl fmt::Display for Requesters {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.requester.as_ref().map_or(Ok(()), |requester| write!(f, "{requester}"))?;
-        self.released_by.as_ref().map_or(Ok(()), |approver| write!(f, "{RELEASED_BY}{approver}"))
+        self.released_by.as_ref().map_or(Ok(()), |approver| write!(f, "{APPROVER_SEPARATOR}{approver}"))
     }
 }
 
 impl Requesters {
     /// Parses the text recorded in history. An invalid name becomes `None`.
     pub fn parse(text: &str) -> Self {
-        let (requester, released_by) = text.split_once(RELEASED_BY).unwrap_or((text, ""));
+        let (requester, released_by) = text.split_once(APPROVER_SEPARATOR).unwrap_or((text, ""));
         let parse_name = |name: &str| name.parse().ok().filter(|_| !name.is_empty());
         Self { requester: parse_name(requester), released_by: parse_name(released_by) }
     }
@@ -111,7 +111,7 @@ struct ShardGrantsState {
 }
 
 /// Maximum number of customers remembered as having teller-set limits.
-const TELLER_LIMITED_MAX: usize = 1_024;
+const TELLER_LIMITED_CUSTOMERS_MAX: usize = 1_024;
 
 /// A shard's grants. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -123,8 +123,11 @@ pub struct ShardGrants {
 
 impl From<ShardGrantsState> for ShardGrants {
     fn from(state: ShardGrantsState) -> Self {
-        let holders =
-            state.entitled.values().map(|entitled| (entitled.who.clone(), powers(entitled))).collect();
+        let holders = state
+            .entitled
+            .values()
+            .map(|entitled| (entitled.who.clone(), effective_permissions(entitled)))
+            .collect();
         Self { kept: state, holders }
     }
 }
@@ -135,7 +138,7 @@ impl From<ShardGrants> for ShardGrantsState {
     }
 }
 
-fn powers(entitled: &Entitlement) -> EffectivePermissions {
+fn effective_permissions(entitled: &Entitlement) -> EffectivePermissions {
     let mut powers = EffectivePermissions::default();
     entitled.roles.iter().for_each(|held| powers.add(held.role, &held.scope));
     powers
@@ -161,7 +164,7 @@ impl ShardGrants {
                 self.holders.remove(&entitled.who);
             } else {
                 has_changed = true;
-                *self.holders.entry_mut(&entitled.who) = powers(&entitled);
+                *self.holders.entry_mut(&entitled.who) = effective_permissions(&entitled);
                 self.kept.entitled.insert(entitled.who.clone(), entitled);
             }
         }
@@ -239,7 +242,7 @@ impl ShardGrants {
         let customers = &mut self.kept.limited_by_tellers;
         customers.retain(|known| *known != customer);
         if by_teller {
-            if customers.len() >= TELLER_LIMITED_MAX {
+            if customers.len() >= TELLER_LIMITED_CUSTOMERS_MAX {
                 customers.remove(0);
             }
             customers.push(customer);

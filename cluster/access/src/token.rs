@@ -133,7 +133,7 @@ impl Issuer {
     pub fn set_keys(&self, keys: &str) -> Result<(), String> {
         let set: JwkSet = serde_json::from_str(keys)
             .map_err(|error| format!("the issuer's keys are not a JSON Web Key Set: {error}"))?;
-        let keys: Vec<VerificationKey> = set.keys.iter().filter_map(key).collect();
+        let keys: Vec<VerificationKey> = set.keys.iter().filter_map(verification_key).collect();
         if keys.is_empty() {
             return Err("the issuer has no supported signing key (ES, PS, RS or EdDSA)".to_owned());
         }
@@ -222,12 +222,12 @@ impl Issuer {
     clippy::wildcard_enum_match_arm,
     reason = "other key types, including any that the library adds, are not accepted"
 )]
-fn key(jwk: &Jwk) -> Option<VerificationKey> {
+fn verification_key(jwk: &Jwk) -> Option<VerificationKey> {
     if !matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature)) {
         return None;
     }
     let algorithm = match (jwk.common.key_algorithm, &jwk.algorithm) {
-        (Some(key_algorithm), _) => algorithm(key_algorithm)?,
+        (Some(key_algorithm), _) => signature_algorithm(key_algorithm)?,
         (None, AlgorithmParameters::RSA(_)) => Algorithm::RS256,
         (None, AlgorithmParameters::EllipticCurve(key)) if key.curve == EllipticCurve::P256 => {
             Algorithm::ES256
@@ -246,7 +246,7 @@ fn key(jwk: &Jwk) -> Option<VerificationKey> {
     clippy::wildcard_enum_match_arm,
     reason = "most of the library's algorithms are for encryption, and shared secrets are not accepted"
 )]
-fn algorithm(key_algorithm: KeyAlgorithm) -> Option<Algorithm> {
+fn signature_algorithm(key_algorithm: KeyAlgorithm) -> Option<Algorithm> {
     Some(match key_algorithm {
         KeyAlgorithm::ES256 => Algorithm::ES256,
         KeyAlgorithm::ES384 => Algorithm::ES384,

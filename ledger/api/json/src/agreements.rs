@@ -30,7 +30,7 @@ use std::fmt::Write as _;
 const DEPOSIT_ONLY_FIELDS: [&str; 5] = ["currency", "opened_on", "through", "closed_on", "movements"];
 
 /// The fields of the terms that hold amounts.
-const AMOUNTS: [&str; 11] = [
+const AMOUNT_FIELDS: [&str; 11] = [
     "above",
     "amount",
     "free",
@@ -57,7 +57,7 @@ pub fn agreements(
 ) -> Result<Vec<AgreementOrder>, FieldError> {
     let spec = op.spec();
     let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
-    let parse_event = if spec.area == OperationArea::Receivables { receivable } else { operation };
+    let parse_event = if spec.area == OperationArea::Receivables { receivable } else { parse_operation };
     events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, &Fields::of(json, path, &known)?))
 }
 
@@ -137,7 +137,7 @@ fn with_decimal_points(value: Value, decimals: u8) -> Value {
                     Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => String::new(),
                 };
                 let is_integer = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-                let value = if is_integer && decimals > 0 && AMOUNTS.contains(&name.as_str()) {
+                let value = if is_integer && decimals > 0 && AMOUNT_FIELDS.contains(&name.as_str()) {
                     Value::String(format!("{digits}.{}", "0".repeat(decimals.into())))
                 } else {
                     with_decimal_points(value, decimals)
@@ -160,8 +160,8 @@ fn to_major_units<'a>(json: &Json<'a>, currency: Currency) -> Json<'a> {
             fields
                 .iter()
                 .map(|(name, value)| {
-                    let is_amount = AMOUNTS.contains(&name.as_ref());
-                    let major = if is_amount { major(value, currency) } else { None };
+                    let is_amount = AMOUNT_FIELDS.contains(&name.as_ref());
+                    let major = if is_amount { amount_in_major_units(value, currency) } else { None };
                     (name.clone(), major.unwrap_or_else(|| to_major_units(value, currency)))
                 })
                 .collect(),
@@ -173,7 +173,8 @@ fn to_major_units<'a>(json: &Json<'a>, currency: Currency) -> Json<'a> {
     }
 }
 
-fn major<'a>(json: &Json<'a>, currency: Currency) -> Option<Json<'a>> {
+/// Converts an integer in minor units to a string in major units. Returns `None` for any other value.
+fn amount_in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Option<Json<'a>> {
     let digits = match json {
         Json::Number(digits) => *digits,
         Json::Text(text) => text.as_ref(),
@@ -184,7 +185,7 @@ fn major<'a>(json: &Json<'a>, currency: Currency) -> Option<Json<'a>> {
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
-fn operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, FieldError> {
+fn parse_operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, FieldError> {
     let on = fields.optional("effective_on", booking_date)?;
     let action = match op {
         WriteOperation::OpenDeposit => AgreementAction::OpenDeposit {
@@ -192,7 +193,7 @@ fn operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, Fiel
             renews: fields.optional("renews", boolean)?.unwrap_or_default(),
         },
         WriteOperation::CloseDeposit => AgreementAction::CloseDeposit,
-        WriteOperation::SetRule => AgreementAction::SetRule(Box::new(rule(fields)?)),
+        WriteOperation::SetRule => AgreementAction::SetRule(Box::new(parse_spending_rule(fields)?)),
         WriteOperation::EndRule => AgreementAction::EndRule,
         WriteOperation::Hold => AgreementAction::Hold {
             reference: fields.required("reference", id)?,
@@ -256,7 +257,7 @@ fn hold_amount(json: &Json, path: &Path) -> Result<Amount, FieldError> {
         .ok_or_else(|| path.error("must be greater than 0"))
 }
 
-fn level(json: &Json, path: &Path) -> Result<u8, FieldError> {
+fn parse_level(json: &Json, path: &Path) -> Result<u8, FieldError> {
     let level: u16 = integer(json, path)?;
     u8::try_from(level).map_err(|_| path.error("must be from 0 to 255"))
 }
@@ -270,7 +271,7 @@ fn customer(fields: &Fields) -> Result<CustomerRecord, FieldError> {
     let state = fields.optional("state", customer_state)?;
     let record = CustomerRecord {
         state: state.unwrap_or(CustomerState::Active),
-        level: fields.optional("level", level)?.unwrap_or_default(),
+        level: fields.optional("level", parse_level)?.unwrap_or_default(),
         ledger: LedgerCode::new(fields.optional("ledger", integer)?.unwrap_or_default()),
         day_max: amount("day_max")?,
         year_max: amount("year_max")?,
@@ -294,7 +295,7 @@ fn accounts(fields: &Fields, name: &str, count_max: usize) -> Result<Vec<Account
     Ok(ids.into_iter().map(AccountId::new).collect())
 }
 
-fn rule(fields: &Fields) -> Result<SpendingRule, FieldError> {
+fn parse_spending_rule(fields: &Fields) -> Result<SpendingRule, FieldError> {
     let amount = |name: &str| Ok(fields.optional(name, money)?.map(Amount::new));
     Ok(SpendingRule {
         payees: accounts(fields, "payees", PAYEES_MAX)?,
@@ -329,14 +330,14 @@ fn bounded_list<T>(
 
 /// Parses the correction that a value date makes to posted interest: `interest` and the `tax` on it.
 fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
-    let interest = fields.optional("interest", signed)?;
-    let tax = fields.optional("tax", signed)?;
+    let interest = fields.optional("interest", parse_signed_amount)?;
+    let tax = fields.optional("tax", parse_signed_amount)?;
     let is_specified = interest.is_some() || tax.is_some();
     Ok(is_specified.then(|| Correction { interest: interest.unwrap_or(0), tax: tax.unwrap_or(0) }))
 }
 
 /// Parses a signed amount in minor units.
-fn signed(json: &Json, path: &Path) -> Result<i128, FieldError> {
+fn parse_signed_amount(json: &Json, path: &Path) -> Result<i128, FieldError> {
     let digits = crate::terms::decimal_digits(json, path, "\"-12\"")?;
     digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))
 }

@@ -14,7 +14,7 @@ use fen_terms::{Currency, Money, RoundingMode};
 use serde_json::{Map, Value, json};
 
 /// The maximum precision of a rounding unit, in decimal places of the major unit.
-const DECIMALS: u8 = 9;
+const ROUNDING_UNIT_DECIMALS_MAX: u8 = 9;
 
 /// Parses terms from JSON text.
 ///
@@ -50,8 +50,12 @@ impl TermsSerializer {
 
     fn unit(self, unit: RoundingUnit) -> Value {
         let (minor, denominator) = unit.fraction();
-        let scale = 10_u128.pow(u32::from(DECIMALS.saturating_sub(self.0.decimals())));
-        json!(Money::new(minor.saturating_mul(scale) / denominator).display(DECIMALS).to_string())
+        let scale = 10_u128.pow(u32::from(ROUNDING_UNIT_DECIMALS_MAX.saturating_sub(self.0.decimals())));
+        json!(
+            Money::new(minor.saturating_mul(scale) / denominator)
+                .display(ROUNDING_UNIT_DECIMALS_MAX)
+                .to_string()
+        )
     }
 
     fn rounding(self, mode: RoundingMode, to: RoundingUnit) -> Map<String, Value> {

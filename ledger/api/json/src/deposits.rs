@@ -93,7 +93,7 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
             to: RoundingUnit::MINOR,
             each: RoundedEach::Posting,
         });
-    let posting = fields.optional("posting", posting)?;
+    let posting = fields.optional("posting", parse_posting_schedule)?;
     let (posting, year_ends_in) = posting.unzip();
     let overdraft = fields.optional("overdraft", |json, path| overdraft(json, path, currency))?;
     let (overdraft, charged_overdraft) = overdraft.unzip();
@@ -109,11 +109,13 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
             .or_else(zero_rate)
             .ok_or_else(|| fields.path_of("annual_rate").error("is missing; specify it or tiers"))?,
         tier_rule: fields.optional("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
-        changes: fields.optional("changes", |json, path| changes(json, path, currency))?.unwrap_or_default(),
+        changes: fields
+            .optional("changes", |json, path| parse_rate_changes(json, path, currency))?
+            .unwrap_or_default(),
         change_rule: fields.optional("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
         balance,
-        minimum: fields.optional("minimum", |json, path| minimum(json, path, currency))?,
-        day_count: fields.optional("day_count", counting)?.unwrap_or(default_day_count(balance)),
+        minimum: fields.optional("minimum", |json, path| parse_minimum_balance(json, path, currency))?,
+        day_count: fields.optional("day_count", parse_day_count)?.unwrap_or(default_day_count(balance)),
         compounding: fields.optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
         posting: posting.unwrap_or(Posting { every: PostingEvery::End, last_day: None, booked: None }),
         rounding,
@@ -130,7 +132,8 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
         charged_overdraft: charged_overdraft.unwrap_or(ChargedOverdraft::BeyondFree),
         year_ends_in: year_ends_in.flatten(),
         held_rates: held_rates.unwrap_or_default(),
-        introductory: fields.optional("introductory", |json, path| introductory(json, path, currency))?,
+        introductory: fields
+            .optional("introductory", |json, path| parse_introductory_rates(json, path, currency))?,
     })
 }
 
@@ -199,7 +202,7 @@ fn tiers(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Tier>, Fiel
     Ok(tiers)
 }
 
-fn changes(json: &Json, path: &Path, currency: Currency) -> Result<Vec<RateChange>, FieldError> {
+fn parse_rate_changes(json: &Json, path: &Path, currency: Currency) -> Result<Vec<RateChange>, FieldError> {
     let mut changes = parse_each(json, path, |json, path| {
         let fields = Fields::of(json, path, &["on", "annual_rate", "tiers"])?;
         let tiers = rates(&fields, currency)?;
@@ -212,7 +215,7 @@ fn changes(json: &Json, path: &Path, currency: Currency) -> Result<Vec<RateChang
     Ok(changes)
 }
 
-fn minimum(json: &Json, path: &Path, currency: Currency) -> Result<Minimum, FieldError> {
+fn parse_minimum_balance(json: &Json, path: &Path, currency: Currency) -> Result<Minimum, FieldError> {
     let fields = Fields::of(json, path, &["amount", "by"])?;
     Ok(Minimum {
         amount: fields.required("amount", |json, path| money(json, path, currency))?,
@@ -221,7 +224,7 @@ fn minimum(json: &Json, path: &Path, currency: Currency) -> Result<Minimum, Fiel
 }
 
 /// Parses a day count convention by its name or a common alias, or `months`.
-fn counting(json: &Json, path: &Path) -> Result<Counting, FieldError> {
+fn parse_day_count(json: &Json, path: &Path) -> Result<Counting, FieldError> {
     Counting::from_name(text(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
         path.error(format!("must be one of {}, months", known.join(", ")))
@@ -229,7 +232,7 @@ fn counting(json: &Json, path: &Path) -> Result<Counting, FieldError> {
 }
 
 /// Parses the interest posting schedule and the month in which the posting year ends.
-fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError> {
+fn parse_posting_schedule(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError> {
     let fields = Fields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
     let parse_u8 = |name: &str, message: &str| {
         fields.optional(name, |json, path| {
@@ -246,7 +249,7 @@ fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError
 }
 
 /// Parses a rounding unit, which may be finer than the currency's minor unit.
-fn unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
+fn parse_rounding_unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
     let digits = decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
         path.error(format!(
@@ -273,7 +276,9 @@ fn rounding(
     let fields = Fields::of(json, path, &["mode", "to", "each"])?;
     Ok(InterestRounding {
         mode: fields.optional("mode", rounding_mode)?.unwrap_or(fallback),
-        to: fields.optional("to", |json, path| unit(json, path, currency))?.unwrap_or(RoundingUnit::MINOR),
+        to: fields
+            .optional("to", |json, path| parse_rounding_unit(json, path, currency))?
+            .unwrap_or(RoundingUnit::MINOR),
         each: fields.optional("each", rounded_each)?.unwrap_or(RoundedEach::Posting),
     })
 }
@@ -309,7 +314,11 @@ fn overdraft(
 }
 
 /// Parses the introductory rates for the first months.
-fn introductory(json: &Json, path: &Path, currency: Currency) -> Result<IntroductoryRates, FieldError> {
+fn parse_introductory_rates(
+    json: &Json,
+    path: &Path,
+    currency: Currency,
+) -> Result<IntroductoryRates, FieldError> {
     let fields = Fields::of(json, path, &["months", "annual_rate", "tiers"])?;
     let tiers = rates(&fields, currency)?;
     Ok(IntroductoryRates {

@@ -43,14 +43,18 @@ pub fn statuses() -> Vec<Enumeration> {
         "LimitStatus" SetLimitStatus,
         "ProductStatus" ProductStatus,
     ];
-    statuses.push(("LoanStatus", by_number(|number| LoanStatus::from_number(number).map(LoanStatus::name))));
-    let agreements = by_number(|number| AgreementStatus::from_number(number).map(AgreementStatus::name));
+    statuses.push((
+        "LoanStatus",
+        distinct_status_names(|number| LoanStatus::from_number(number).map(LoanStatus::name)),
+    ));
+    let agreements =
+        distinct_status_names(|number| AgreementStatus::from_number(number).map(AgreementStatus::name));
     statuses.push(("AgreementStatus", agreements));
     statuses
 }
 
 /// Returns the distinct names of a status that embeds other statuses, which its `ALL` omits.
-fn by_number(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'static str> {
+fn distinct_status_names(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'static str> {
     let mut names = Vec::new();
     for name in (0..=u16::MAX).filter_map(name_of) {
         if !names.contains(&name) {

@@ -64,7 +64,7 @@ responses! {
 }
 
 /// Returns the ids of a loan, its product and its account, by which a caller's grants are checked.
-fn identify(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
+fn authorization_ids(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
     let loan = book.loans().loan(loan_id, book.accounts())?;
     Some([loan.id.to_string(), loan.product_id.to_string(), loan.account_id.to_string()])
 }
@@ -102,7 +102,7 @@ impl ReportRequest for QuoteRequest {
 impl QuoteRequest {
     /// Computes the quote. Returns `None` if the book does not hold the loan.
     pub fn evaluate(&self, book: &Book) -> Option<LoanQuoteResponse> {
-        let [id, product_id, account_id] = identify(book, self.loan_id)?;
+        let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
         let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
         let result = book.loans().quote(self.loan_id, self.on, book.accounts());
         let quote = result.ok();
@@ -162,7 +162,7 @@ impl ReportRequest for PreviewRequest {
 impl PreviewRequest {
     /// Computes the preview. Returns `None` if the book does not hold the loan.
     pub fn evaluate(&self, book: &Book) -> Option<LoanPreviewResponse> {
-        let [id, product_id, account_id] = identify(book, self.loan_id)?;
+        let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
         let result = book.preview_reschedule(self.loan_id, self.change, self.effective_on);
         let loan = result.as_ref().ok().map(LoanResponse::from);
         Some(LoanPreviewResponse { id, product_id, account_id, status: status_of(&result), loan })

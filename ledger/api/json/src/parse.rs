@@ -302,7 +302,7 @@ impl<'a> TextCursor<'a> {
             b'n' => '\n',
             b'r' => '\r',
             b't' => '\t',
-            b'u' => return self.unicode(),
+            b'u' => return self.unicode_escape(),
             _ => return Err(self.syntax_error("invalid escape sequence")),
         };
         self.offset += 1;
@@ -310,15 +310,15 @@ impl<'a> TextCursor<'a> {
     }
 
     /// Parses `uXXXX`, or a surrogate pair for a character beyond 16 bits.
-    fn unicode(&mut self) -> Result<char, SyntaxError> {
-        let high = self.four_hex()?;
+    fn unicode_escape(&mut self) -> Result<char, SyntaxError> {
+        let high = self.hex_code_unit()?;
         if !(0xd800..0xe000).contains(&high) {
             return char::from_u32(high).ok_or_else(|| self.syntax_error("invalid Unicode code point"));
         }
         if high >= 0xdc00 || !self.consume(b'\\') || self.peek() != Some(b'u') {
             return Err(self.syntax_error("unpaired surrogate"));
         }
-        let low = self.four_hex()?;
+        let low = self.hex_code_unit()?;
         if !(0xdc00..0xe000).contains(&low) {
             return Err(self.syntax_error("unpaired surrogate"));
         }
@@ -327,7 +327,7 @@ impl<'a> TextCursor<'a> {
     }
 
     /// Consumes `u` and four hexadecimal digits.
-    fn four_hex(&mut self) -> Result<u32, SyntaxError> {
+    fn hex_code_unit(&mut self) -> Result<u32, SyntaxError> {
         self.offset += 1;
         let digits =
             self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));

@@ -9,13 +9,13 @@ use serde_json::{Value, json};
 /// Parses the pricing rules among a product's fields.
 pub(crate) fn pricing(fields: &Fields) -> Result<Pricing, FieldError> {
     Ok(Pricing {
-        floating: fields.optional("floating", floating)?,
+        floating: fields.optional("floating", parse_floating_rate)?,
         repricing: fields.optional("repricing", repricing)?,
         amortises_fee: fields.optional("amortise_disbursement_fee", boolean)?.unwrap_or_default(),
     })
 }
 
-fn floating(json: &Json, path: &Path) -> Result<Floating, FieldError> {
+fn parse_floating_rate(json: &Json, path: &Path) -> Result<Floating, FieldError> {
     let fields = Fields::of(json, path, &["reference", "from", "margin"])?;
     Ok(Floating {
         reference: fields.required("reference", percent)?,

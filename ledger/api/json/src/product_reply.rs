@@ -154,8 +154,8 @@ fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
 fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
     let count = |count: Option<u16>| count.map(Value::from);
     let mut rules = vec![
-        ("amount_min", product.amount.min.map(minor)),
-        ("amount_max", product.amount.max.map(minor)),
+        ("amount_min", product.amount.min.map(minor_units_json)),
+        ("amount_max", product.amount.max.map(minor_units_json)),
         ("periods_min", count(product.periods.min)),
         ("periods_max", count(product.periods.max)),
         ("rate_min", product.rate.min.map(percent)),
@@ -177,10 +177,10 @@ fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
         ("write_off_after_days", count(product.write_off_days)),
         ("stopped", Some(json!(product.is_stopped))),
         ("limits", limits(&product.limits)),
-        ("watch", Some(watch(product.watch.unwrap_or_default()))),
+        ("watch", Some(watch_period_json(product.watch.unwrap_or_default()))),
     ];
     rules.extend(classification_rules(&product.classes));
-    rules.extend(parties(product));
+    rules.extend(third_party_rules(product));
     rules.extend(crate::pricing::pricing_rules(&product.pricing));
     rules
 }
@@ -209,7 +209,8 @@ fn classification_rules(classes: &Classes) -> [(&'static str, Option<Value>); 3]
     ]
 }
 
-fn parties(product: &Product) -> [(&'static str, Option<Value>); 3] {
+/// Returns the rules for funders, subsidy and compensation. An unset rule is `None`.
+fn third_party_rules(product: &Product) -> [(&'static str, Option<Value>); 3] {
     let funders: Vec<Value> = (product.funders.iter())
         .map(|funder| json!({"id": funder.id.to_string(), "share": percent(funder.share)}))
         .collect();
@@ -218,14 +219,14 @@ fn parties(product: &Product) -> [(&'static str, Option<Value>); 3] {
             ("party", Some(json!(subsidy.party.to_string()))),
             ("points", Some(percent(subsidy.points))),
             ("share_max", Some(percent(subsidy.share_max))),
-            ("per_borrower", subsidy.borrower_max.map(minor)),
+            ("per_borrower", subsidy.borrower_max.map(minor_units_json)),
         ])
     });
     let compensation = product.compensation.map(|compensation| {
         object_of_present([
             ("party", Some(json!(compensation.party.to_string()))),
             ("share", Some(percent(compensation.share))),
-            ("per_loan", compensation.loan_max.map(minor)),
+            ("per_loan", compensation.loan_max.map(minor_units_json)),
         ])
     });
     [
@@ -235,7 +236,7 @@ fn parties(product: &Product) -> [(&'static str, Option<Value>); 3] {
     ]
 }
 
-fn watch(watch: Watch) -> Value {
+fn watch_period_json(watch: Watch) -> Value {
     json!({"months": watch.months, "class": watch.class.name(), "stage": watch.stage})
 }
 
@@ -243,8 +244,8 @@ fn limits(limits: &Limits) -> Option<Value> {
     let regions = (!limits.regions.is_empty()).then(|| json!(limits.regions));
     let fields = object_of_present([
         ("borrowers", limits.borrowers.map(Value::from)),
-        ("exposure", limits.exposure.map(minor)),
-        ("exposure_per_borrower", limits.exposure_per_borrower.map(minor)),
+        ("exposure", limits.exposure.map(minor_units_json)),
+        ("exposure_per_borrower", limits.exposure_per_borrower.map(minor_units_json)),
         ("regions", regions),
         ("ends_on", limits.ends_on.map(|day| json!(day.to_string()))),
     ]);
@@ -252,9 +253,14 @@ fn limits(limits: &Limits) -> Option<Value> {
 }
 
 fn fees_json(fees: &Fees) -> Option<Value> {
-    let rule = |rule: FeeRule| json!({"amount": minor(rule.amount), "percent": percent(rule.percent)});
+    let rule =
+        |rule: FeeRule| json!({"amount": minor_units_json(rule.amount), "percent": percent(rule.percent)});
     let late = fees.late.map(|late| {
-        json!({"amount": minor(late.rule.amount), "percent": percent(late.rule.percent), "after_days": late.after_days})
+        json!({
+            "amount": minor_units_json(late.rule.amount),
+            "percent": percent(late.rule.percent),
+            "after_days": late.after_days
+        })
     });
     let fields = [
         ("disbursement", fees.disbursement.map(rule)),
@@ -288,7 +294,7 @@ fn percent(percent: Percent) -> Value {
     json!(percent.to_string())
 }
 
-fn minor(money: Money) -> Value {
+fn minor_units_json(money: Money) -> Value {
     json!(money.get().to_string())
 }
 

@@ -24,11 +24,11 @@ fn read_single_product<T>(
     // `Json` borrows the digits of its numbers, which `Value` does not store.
     let mut numbers = Vec::new();
     collect_numbers(value, &mut numbers);
-    let product = read(&borrow(value, &mut numbers.iter()))?.pop();
+    let product = read(&to_borrowed_json(value, &mut numbers.iter()))?.pop();
     product.ok_or_else(|| Path::Root.error("must be an object"))
 }
 
-/// Appends the digits of every number, in the order in which [`borrow`] visits them.
+/// Appends the digits of every number, in the order in which [`to_borrowed_json`] visits them.
 fn collect_numbers(value: &Value, numbers: &mut Vec<String>) {
     match value {
         Value::Number(number) => numbers.push(number.to_string()),
@@ -38,15 +38,17 @@ fn collect_numbers(value: &Value, numbers: &mut Vec<String>) {
     }
 }
 
-fn borrow<'a>(value: &'a Value, numbers: &mut std::slice::Iter<'a, String>) -> Json<'a> {
+fn to_borrowed_json<'a>(value: &'a Value, numbers: &mut std::slice::Iter<'a, String>) -> Json<'a> {
     match value {
         Value::Null => Json::Null,
         Value::Bool(flag) => Json::Boolean(*flag),
         Value::Number(_) => Json::Number(numbers.next().expect("every number was collected")),
         Value::String(text) => Json::Text(text.into()),
-        Value::Array(values) => Json::List(values.iter().map(|value| borrow(value, numbers)).collect()),
-        Value::Object(fields) => {
-            Json::Object(fields.iter().map(|(name, value)| (name.into(), borrow(value, numbers))).collect())
+        Value::Array(values) => {
+            Json::List(values.iter().map(|value| to_borrowed_json(value, numbers)).collect())
         }
+        Value::Object(fields) => Json::Object(
+            fields.iter().map(|(name, value)| (name.into(), to_borrowed_json(value, numbers))).collect(),
+        ),
     }
 }

@@ -88,7 +88,7 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         allocation: fields.optional("allocation", allocation)?.unwrap_or_default(),
         in_advance: fields.optional("in_advance", in_advance)?.unwrap_or_default(),
         prepayment: fields.optional("prepayment", prepayment)?.unwrap_or_default(),
-        interest_on: fields.optional("interest_on", interest_on)?.unwrap_or_default(),
+        interest_on: fields.optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
         settlement_day: settlement_day(&fields)?,
         down_payment_from: fields.optional("down_payment_from", down_payment_from)?.unwrap_or_default(),
         penalty_multiple: fields
@@ -96,7 +96,7 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
             .map_or(DEFAULT_PENALTY_MULTIPLE, Some),
         collects: fields.optional("auto_debit", boolean)?.unwrap_or_default(),
         collects_in_full: !fields.optional("partial_collection", boolean)?.unwrap_or(true),
-        classes: classes(&fields)?,
+        classes: parse_classification_rules(&fields)?,
         limits: fields.optional("limits", |json, path| limits(json, path, currency))?.unwrap_or_default(),
         funders: fields.optional("funders", funders)?.unwrap_or_default(),
         is_stopped: fields.optional("stopped", boolean)?.unwrap_or_default(),
@@ -109,13 +109,13 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         compensation: fields.optional("compensation", |json, path| compensation(json, path, currency))?,
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
-        watch: fields.optional("watch", watch)?.filter(|watch| *watch != Watch::default()),
+        watch: fields.optional("watch", parse_watch_period)?.filter(|watch| *watch != Watch::default()),
         pricing: crate::pricing::pricing(&fields)?,
     })
 }
 
 /// Parses the classification that applies to a re-amortised loan.
-fn watch(json: &Json, path: &Path) -> Result<Watch, FieldError> {
+fn parse_watch_period(json: &Json, path: &Path) -> Result<Watch, FieldError> {
     let fields = Fields::of(json, path, &["months", "class", "stage"])?;
     let defaults = Watch::default();
     let class = |json: &Json, path: &Path| {
@@ -244,8 +244,8 @@ fn amount(fields: &Fields, name: &str, currency: Option<Currency>) -> Result<Opt
 
 fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
     let fields = Fields::of(json, path, &["order", "direction"])?;
-    let direction = fields.optional("direction", direction)?.unwrap_or_default();
-    let Some(order) = fields.optional("order", targets)? else {
+    let direction = fields.optional("direction", parse_allocation_direction)?.unwrap_or_default();
+    let Some(order) = fields.optional("order", parse_allocation_targets)? else {
         let mut allocation = Allocation::default();
         allocation.direction = direction;
         return Ok(allocation);
@@ -255,7 +255,7 @@ fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
     })
 }
 
-fn targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
+fn parse_allocation_targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
     parse_each(json, path, |json, path| {
         Target::from_name(text(json, path)?).ok_or_else(|| {
             path.error(
@@ -266,7 +266,7 @@ fn targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
     })
 }
 
-fn direction(json: &Json, path: &Path) -> Result<Direction, FieldError> {
+fn parse_allocation_direction(json: &Json, path: &Path) -> Result<Direction, FieldError> {
     Direction::from_name(text(json, path)?).ok_or_else(|| path.error("must be horizontal or vertical"))
 }
 
@@ -275,12 +275,12 @@ choices! {
     roll(Roll);
 }
 
-fn interest_on(json: &Json, path: &Path) -> Result<InterestOn, FieldError> {
+fn parse_interest_basis(json: &Json, path: &Path) -> Result<InterestOn, FieldError> {
     InterestOn::from_name(text(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
 }
 
 /// Parses the classification rules. Omitted values keep the regulatory defaults.
-fn classes(fields: &Fields) -> Result<Classes, FieldError> {
+fn parse_classification_rules(fields: &Fields) -> Result<Classes, FieldError> {
     // IFRS 9 presumes a significant increase in credit risk when a loan is more than 30 days past due.
     let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
     let thresholds = ["special_mention", "substandard", "doubtful", "loss"];

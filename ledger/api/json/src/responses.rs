@@ -224,7 +224,7 @@ pub fn string_schema(kind: &str) -> Value {
 }
 
 /// Replaces the strings of a field's schema with those of the given kind, if one is given.
-pub(crate) fn narrow(mut schema: Value, kind: &str) -> Value {
+pub(crate) fn with_string_kind(mut schema: Value, kind: &str) -> Value {
     if kind.is_empty() {
         schema
     } else if let Some(items) = schema.get_mut("items") {
@@ -239,7 +239,7 @@ pub(crate) fn narrow(mut schema: Value, kind: &str) -> Value {
 
 /// Gives a struct's schema its public name in `title`, and its documentation in `$comment`, where the
 /// description of a field of this type does not overwrite it.
-pub(crate) fn titled(mut schema: Value, struct_name: &str, documentation: &str) -> Value {
+pub(crate) fn with_title_and_docs(mut schema: Value, struct_name: &str, documentation: &str) -> Value {
     let name = match struct_name {
         "CustomerResponse" => "CustomerLimits",
         "DayEndResponse" => "DayEndStatus",
@@ -309,13 +309,13 @@ macro_rules! responses {
                 let schema = $crate::responses::object([$((
                     stringify!($field),
                     concat!($($words),*),
-                    $crate::responses::narrow(
+                    $crate::responses::with_string_kind(
                         <$type as $crate::responses::HasSchema>::schema(),
                         concat!($(stringify!($kind))?),
                     ),
                     concat!($(stringify!($($how)+))?),
                 ),)*]);
-                $crate::responses::titled(schema, stringify!($name), concat!($($about),+))
+                $crate::responses::with_title_and_docs(schema, stringify!($name), concat!($($about),+))
             }
         }
     };

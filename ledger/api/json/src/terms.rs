@@ -44,7 +44,7 @@ pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
     let terms = Terms {
         principal: fields.required("principal", |json, at| money(json, at, currency))?,
         rate: rate(&fields)?,
-        timing: timing(&fields)?,
+        timing: parse_instalment_timing(&fields)?,
         amortisation: fields.required("amortisation", amortisation)?,
         interest: fields.required("interest", interest)?,
         accrual: fields.required("interest_accrual", accrual)?,
@@ -54,7 +54,7 @@ pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
             .required("rounding", |json, at| rounding(json, at, |json, at| money(json, at, currency)))?,
         down_payment: fields.optional("down_payment_percent", percent)?,
         flat_base: fields.optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
-        grace: fields.optional("grace", grace)?.unwrap_or_default(),
+        grace: fields.optional("grace", parse_grace_periods)?.unwrap_or_default(),
         disbursements: fields
             .optional("disbursements", |json, at| {
                 dated_amounts(json, at, currency, |on, amount| Draw { on, amount })
@@ -106,7 +106,7 @@ pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<Sp
         })?,
         down_payment: fields.optional("down_payment_percent", percent)?,
         flat_base: fields.optional("flat_base", flat_base)?,
-        grace: fields.optional("grace", grace)?,
+        grace: fields.optional("grace", parse_grace_periods)?,
         later_draws: fields.optional("later_draws", later_draws)?,
     })
 }
@@ -266,7 +266,7 @@ fn rate(fields: &Fields) -> Result<Rate, FieldError> {
     }
 }
 
-fn timing(fields: &Fields) -> Result<Timing, FieldError> {
+fn parse_instalment_timing(fields: &Fields) -> Result<Timing, FieldError> {
     let period = fields.optional("period", period)?;
     let Some(due_dates) = fields.optional("due_dates", days)? else {
         let periods = fields.required("periods", integer)?;
@@ -313,7 +313,7 @@ fn rounding(
     })
 }
 
-fn grace(json: &Json, at: &Path) -> Result<Grace, FieldError> {
+fn parse_grace_periods(json: &Json, at: &Path) -> Result<Grace, FieldError> {
     let fields = Fields::of(json, at, &["principal", "interest", "interest_free"])?;
     let count = |name| fields.optional(name, integer).map(Option::unwrap_or_default);
     Ok(Grace {

@@ -7,13 +7,13 @@ use fen_tabular::{is_total_label, padded, plain_number, strip_leading_zeros};
 use std::collections::{HashMap, HashSet};
 
 /// The maximum number of ids under which one account is looked up.
-const FORMER_MAX: usize = 8;
+const FORMER_IDS_MAX: usize = 8;
 
 /// The maximum number of digits in an account number.
-const DIGITS_MAX: usize = 34;
+const ACCOUNT_NUMBER_DIGITS_MAX: usize = 34;
 
 /// The number of accounts that are probed to find out how many leading zeros their numbers had.
-const PROBED_MAX: usize = 256;
+const PROBED_ACCOUNTS_MAX: usize = 256;
 
 /// A customer account as named in the file.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -83,7 +83,7 @@ impl ImportedAccounts {
     pub(crate) fn resolve_former_ids(&mut self, books: &ImportTarget) -> Result<(), ImportError> {
         let mut named: Vec<&mut NamedAccount> =
             self.list.iter_mut().filter(|account| !account.former_ids.is_empty()).collect();
-        for accounts in named.chunks_mut(EVENTS_MAX / FORMER_MAX) {
+        for accounts in named.chunks_mut(EVENTS_MAX / FORMER_IDS_MAX) {
             let ids =
                 accounts.iter().flat_map(|account| std::iter::once(&account.id).chain(&account.former_ids));
             let ids: Vec<u128> = ids.copied().collect();
@@ -108,7 +108,8 @@ impl ImportedAccounts {
         id: &dyn Fn(&str) -> u128,
     ) -> Result<(), ImportError> {
         let is_number = |account: &NamedAccount| {
-            padded(&account.name, DIGITS_MAX).is_some() && strip_leading_zeros(&account.name).is_none()
+            padded(&account.name, ACCOUNT_NUMBER_DIGITS_MAX).is_some()
+                && strip_leading_zeros(&account.name).is_none()
         };
         let mut unresolved: Vec<&mut NamedAccount> =
             self.list.iter_mut().filter(|account| is_number(account)).collect();
@@ -117,9 +118,9 @@ impl ImportedAccounts {
         unresolved.retain(|account| found.get(&account.id) != Some(&account.ledger));
         // All account numbers of a bank have the same length.
         let mut lengths = HashSet::new();
-        for account in unresolved.iter().take(PROBED_MAX) {
-            let names =
-                (account.name.len() + 1..=DIGITS_MAX).map(|digits| (digits, padded(&account.name, digits)));
+        for account in unresolved.iter().take(PROBED_ACCOUNTS_MAX) {
+            let names = (account.name.len() + 1..=ACCOUNT_NUMBER_DIGITS_MAX)
+                .map(|digits| (digits, padded(&account.name, digits)));
             let candidates: Vec<(usize, u128)> =
                 names.filter_map(|(digits, name)| Some((digits, id(&name?)))).collect();
             let ids: Vec<u128> = candidates.iter().map(|(_, id)| *id).collect();

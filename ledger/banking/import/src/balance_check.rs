@@ -6,7 +6,7 @@
 
 use crate::mapping::{OpeningRule, RowOrder};
 use crate::row::ResolvedRow;
-use crate::running_balance::{Agreement, PrintedRow, agreement, running_order};
+use crate::running_balance::{BalanceMatch, PrintedRow, classify_difference, running_order};
 use std::collections::HashMap;
 
 /// A row in its final order, with the result of its check.
@@ -17,7 +17,7 @@ pub(crate) struct CheckedRow {
     /// The previous printed balance plus the row's amount.
     pub(crate) expected: i128,
     /// How that compares with the row's printed balance, or `None` if it has none.
-    pub(crate) agreement: Option<Agreement>,
+    pub(crate) agreement: Option<BalanceMatch>,
     /// The sum of the account's rows up to and including this one.
     pub(crate) sum: i128,
     /// Whether the account has an earlier printed balance.
@@ -52,9 +52,9 @@ impl CheckCounts {
     fn count(&mut self, checked: &CheckedRow) {
         self.rows += 1;
         match checked.agreement {
-            Some(Agreement::Agrees) => self.agree += 1,
-            Some(Agreement::Rounded) => self.rounded += 1,
-            Some(Agreement::Breaks) => self.breaks += 1,
+            Some(BalanceMatch::Agrees) => self.agree += 1,
+            Some(BalanceMatch::Rounded) => self.rounded += 1,
+            Some(BalanceMatch::Breaks) => self.breaks += 1,
             None => self.unprinted += 1,
         }
         self.below_zero += u64::from(checked.row.balance.is_some_and(|balance| balance < 0));
@@ -92,8 +92,8 @@ impl BalanceChecker {
             RowOrder::AsInTheFile => rows.into_iter().map(|row| self.check_row(row)).collect(),
             RowOrder::ByRunningBalance => {
                 let mut checked = Vec::with_capacity(rows.len());
-                for group in by_account(rows) {
-                    let order = self.order_of(&group);
+                for group in group_by_account(rows) {
+                    let order = self.running_balance_order(&group);
                     let mut group: Vec<Option<ResolvedRow>> = group.into_iter().map(Some).collect();
                     checked.extend(
                         order.iter().filter_map(|index| group[*index].take()).map(|row| self.check_row(row)),
@@ -106,7 +106,7 @@ impl BalanceChecker {
 
     /// Returns the order of one account's rows for one day. The file order is used if any row has no printed
     /// balance.
-    fn order_of(&mut self, group: &[ResolvedRow]) -> Vec<usize> {
+    fn running_balance_order(&mut self, group: &[ResolvedRow]) -> Vec<usize> {
         let Some(first) = group.first() else { return Vec::new() };
         let printed: Vec<PrintedRow> = group
             .iter()
@@ -138,7 +138,7 @@ impl BalanceChecker {
 
     fn check_row(&mut self, row: ResolvedRow) -> CheckedRow {
         let expected = self.balance_before(&row) + row.amount;
-        let comparison = row.balance.map(|balance| agreement(expected - balance, self.rounding));
+        let comparison = row.balance.map(|balance| classify_difference(expected - balance, self.rounding));
         let running = self.running_totals(row.account);
         let has_previous_balance = running.printed.is_some();
         running.printed = Some(row.balance.unwrap_or(expected));
@@ -151,7 +151,7 @@ impl BalanceChecker {
 }
 
 /// Groups rows by account, in order of each account's first row.
-fn by_account(rows: Vec<ResolvedRow>) -> Vec<Vec<ResolvedRow>> {
+fn group_by_account(rows: Vec<ResolvedRow>) -> Vec<Vec<ResolvedRow>> {
     let mut groups: Vec<Vec<ResolvedRow>> = Vec::new();
     let mut group_of: HashMap<u32, usize> = HashMap::new();
     for row in rows {
@@ -203,7 +203,13 @@ mod tests {
         let comparison: Vec<_> = checked.iter().filter_map(|checked| checked.agreement).collect();
         assert_eq!(
             comparison,
-            [Agreement::Agrees, Agreement::Agrees, Agreement::Agrees, Agreement::Rounded, Agreement::Breaks]
+            [
+                BalanceMatch::Agrees,
+                BalanceMatch::Agrees,
+                BalanceMatch::Agrees,
+                BalanceMatch::Rounded,
+                BalanceMatch::Breaks
+            ]
         );
         assert_eq!((checked[4].expected, checked[4].sum), (52, 42));
         assert_eq!(checker.sum(3), 42);
@@ -214,7 +220,7 @@ mod tests {
         let mut checker = BalanceChecker::new(RowOrder::ByRunningBalance, 0, OpeningRule::Zero);
         let checked = checker.check_day(vec![row(1, 0, 5, None), row(2, 0, 5, Some(10))]);
         assert_eq!(checked[0].agreement, None);
-        assert_eq!(checked[1].agreement, Some(Agreement::Agrees));
+        assert_eq!(checked[1].agreement, Some(BalanceMatch::Agrees));
         assert_eq!(checker.counts().unprinted, 1);
     }
 
@@ -222,8 +228,8 @@ mod tests {
     fn opening_balance_comes_from_the_first_row() {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::FromTheFirstRow);
         let checked = checker.check_day(vec![row(1, 0, 5, Some(105)), row(2, 0, 5, Some(-1))]);
-        assert_eq!(checked[0].agreement, Some(Agreement::Agrees));
-        assert_eq!(checked[1].agreement, Some(Agreement::Breaks));
+        assert_eq!(checked[0].agreement, Some(BalanceMatch::Agrees));
+        assert_eq!(checked[1].agreement, Some(BalanceMatch::Breaks));
         assert_eq!(checker.counts().below_zero, 1);
     }
 }

@@ -1,16 +1,16 @@
 //! Compares the rows with the balances that the source prints, before anything is posted.
 
 use crate::balance_check::BalanceChecker;
-use crate::check::Checked;
-use crate::days::Days;
+use crate::check::FirstPassResult;
+use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::mapping::{Mapping, OpeningRule};
-use crate::misread::Evidence;
+use crate::misread::MisreadDetector;
 use fen_tabular::AmountFormat;
 
 /// Returns the amount format used in reports and in the mapping itself: the mapping's currency with a decimal
 /// point.
-pub(crate) fn plain_form(mapping: &Mapping) -> AmountFormat {
+pub(crate) fn plain_amount_format(mapping: &Mapping) -> AmountFormat {
     let decimals = mapping.amount.as_ref().map_or(0, |amount| amount.decimals);
     AmountFormat { decimal: Some('.'), ..AmountFormat::of(decimals) }
 }
@@ -27,7 +27,7 @@ impl BalanceRule {
         let Some(rule) = &mapping.balance else {
             return Ok(Self { rounding: 0, opening: OpeningRule::Zero });
         };
-        let rounding = rule.rounding.as_ref().map_or(Ok(0), |text| plain_form(mapping).read(text));
+        let rounding = rule.rounding.as_ref().map_or(Ok(0), |text| plain_amount_format(mapping).read(text));
         let rounding = rounding
             .map_err(|error| ImportError::usage(format!("balance.rounding: {error}")).help(error.help()))?;
         Ok(Self { rounding, opening: rule.opening })
@@ -39,13 +39,13 @@ impl BalanceRule {
 
     /// Makes one pass over the rows without posting, to detect from the printed balances whether they are
     /// being misread.
-    pub(crate) fn check(self, mapping: &Mapping, checked: &Checked) -> Result<(), ImportError> {
+    pub(crate) fn check(self, mapping: &Mapping, checked: &FirstPassResult) -> Result<(), ImportError> {
         if mapping.balance.is_none() {
             return Ok(());
         }
         let mut checker = self.checker(mapping);
-        let mut evidence = Evidence::default();
-        let mut days = Days::new(&checked.spool, checked.convention)?;
+        let mut evidence = MisreadDetector::default();
+        let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
         loop {
             let day = days.next_day()?;
             if day.is_empty() {
@@ -56,7 +56,7 @@ impl BalanceRule {
                 .iter()
                 .for_each(|checked_row| evidence.observe(checked_row, self.rounding));
         }
-        match evidence.objection() {
+        match evidence.rejection_reason() {
             None => Ok(()),
             Some((message, help)) => {
                 Err(ImportError::rejected(format!("{message}; nothing was imported")).help(help))

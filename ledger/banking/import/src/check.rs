@@ -7,7 +7,7 @@ use crate::key::KEY_SEPARATOR;
 use crate::mapping::Mapping;
 use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
 use crate::report::SkippedLine;
-use crate::row::{Convention, ImportRow, MinusInference, Side};
+use crate::row::{FileConventions, ImportRow, MinusInference, Side};
 use crate::row_order::OrderDetector;
 use crate::source::{BadRow, ParsedRow, SourceFile, specified_decimal};
 use crate::spool::Spool;
@@ -36,7 +36,7 @@ const SUSPICIOUS_ZEROS: usize = 3;
 
 /// Evidence of whether a spreadsheet has rounded the long numbers.
 #[derive(Default)]
-struct LongNumbers {
+struct SpreadsheetRoundingDetector {
     /// The count of numbers that end in zeros as if rounded, and the first such number.
     rounded: u64,
     first: Option<(u64, String)>,
@@ -45,7 +45,7 @@ struct LongNumbers {
     has_exact: bool,
 }
 
-impl LongNumbers {
+impl SpreadsheetRoundingDetector {
     fn observe(&mut self, line: u64, cell: &str) {
         let is_long = cell.len() > SPREADSHEET_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
         if !is_long {
@@ -83,11 +83,11 @@ impl LongNumbers {
 }
 
 /// The result of the first pass.
-pub(crate) struct Checked {
+pub(crate) struct FirstPassResult {
     /// The rows, ready to be iterated by day.
     pub(crate) spool: Spool,
     /// How the rows are to be interpreted.
-    pub(crate) convention: Convention,
+    pub(crate) convention: FileConventions,
     /// The accounts that the rows refer to.
     pub(crate) accounts: ImportedAccounts,
     /// A hash of the files and the mapping.
@@ -110,9 +110,9 @@ pub(crate) fn check(
     mapping_text: &str,
     spool_directory: Option<&Path>,
     progress: &ImportProgress,
-) -> Result<Checked, ImportError> {
+) -> Result<FirstPassResult, ImportError> {
     let size = files.iter().filter_map(|path| fs::metadata(path).ok()).map(|metadata| metadata.len()).sum();
-    let signs = signs(files, mapping)?;
+    let signs = detect_separators(files, mapping)?;
     progress(ProgressEvent::Checking { bytes: size });
     let hash = Rc::new(RefCell::new(Sha256::new()));
     let mut pass = FirstPass::new(mapping, spool_directory);
@@ -135,7 +135,7 @@ pub(crate) fn check(
 }
 
 /// Detects the decimal separator from the files, unless the mapping specifies it.
-fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, ImportError> {
+fn detect_separators(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, ImportError> {
     if mapping.amount.is_none() || specified_decimal(mapping).is_some() {
         return Ok(None);
     }
@@ -164,7 +164,7 @@ struct FirstPass {
     bad: Vec<String>,
     bad_count: u64,
     ignored_lines: Vec<SkippedLine>,
-    numbers: LongNumbers,
+    numbers: SpreadsheetRoundingDetector,
     warnings: Vec<String>,
 }
 
@@ -183,7 +183,7 @@ impl FirstPass {
             bad: Vec::new(),
             bad_count: 0,
             ignored_lines: Vec::new(),
-            numbers: LongNumbers::default(),
+            numbers: SpreadsheetRoundingDetector::default(),
             warnings: Vec::new(),
         }
     }
@@ -277,7 +277,7 @@ impl FirstPass {
         }
     }
 
-    fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<Checked, ImportError> {
+    fn finish(mut self, mapping: &Mapping, fingerprint: String) -> Result<FirstPassResult, ImportError> {
         let minus = |directions: &MinusInference, prefix: &str| {
             directions.minus().map_err(|ambiguity| {
                 ImportError::rejected(format!("{prefix}{ambiguity}; nothing was imported")).help(
@@ -288,7 +288,7 @@ impl FirstPass {
         let fee_contra = mapping.fee.as_ref().and_then(|fee| fee.contra.as_ref());
         let fee_contra = fee_contra
             .and_then(|record_bad_row| mapping.contra.iter().position(|rule| rule.name == *record_bad_row));
-        let convention = Convention {
+        let convention = FileConventions {
             minus: minus(&self.debits, "")?,
             fee_minus: minus(&self.fees, "fees: ")?,
             fee_contra: fee_contra.and_then(|index| u32::try_from(index).ok()),
@@ -296,11 +296,11 @@ impl FirstPass {
             is_newest_first: self.trend.is_newest_first(),
         };
         self.spool.finish()?;
-        let mut accounts = LongNumbers::default();
+        let mut accounts = SpreadsheetRoundingDetector::default();
         self.accounts.iter().for_each(|account| accounts.observe(0, &account.name));
         self.warnings.extend(accounts.account_warning());
         self.warnings.extend(self.numbers.key_warning());
-        Ok(Checked {
+        Ok(FirstPassResult {
             spool: self.spool,
             convention,
             accounts: self.accounts,

@@ -52,7 +52,7 @@ impl CheckpointFile {
     /// rows.
     pub(crate) fn write(&self, rows: u64, last: u128) {
         let Some(path) = &self.path else { return };
-        let checkpoint = ImportCheckpoint { order: POSTING_ORDER_VERSION, rows, last: halves(last) };
+        let checkpoint = ImportCheckpoint { order: POSTING_ORDER_VERSION, rows, last: split_id(last) };
         if let Ok(text) = serde_json::to_string(&checkpoint) {
             let temp_path = path.with_extension("new");
             let written = fs::write(&temp_path, text).and_then(|()| fs::rename(&temp_path, path));
@@ -82,7 +82,8 @@ fn is_in_ledger(checkpoint: &ImportCheckpoint, records: ImportedKind, ledger: &I
     }
 }
 
-fn halves(id: u128) -> (u64, u64) {
+/// Returns the high and the low 64 bits of an id.
+fn split_id(id: u128) -> (u64, u64) {
     let low = id & u128::from(u64::MAX);
     (u64::try_from(id >> 64).unwrap_or_default(), u64::try_from(low).unwrap_or_default())
 }

@@ -6,7 +6,7 @@ use fen_terms::Currency;
 
 /// The meaning of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Role {
+pub(super) enum ColumnRole {
     Key,
     Date,
     Account,
@@ -22,9 +22,9 @@ pub(super) enum Role {
 }
 
 /// Column names in order of confidence. If two are present, the earlier one is used.
-const COLUMN_NAMES: [(Role, &[&str]); 12] = [
+const COLUMN_NAMES: [(ColumnRole, &[&str]); 12] = [
     (
-        Role::Key,
+        ColumnRole::Key,
         &[
             "transaction id",
             "transaction number",
@@ -45,7 +45,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Date,
+        ColumnRole::Date,
         &[
             "booking date",
             "posting date",
@@ -92,7 +92,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Account,
+        ColumnRole::Account,
         &[
             "account",
             "account number",
@@ -125,7 +125,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Text,
+        ColumnRole::Text,
         &[
             "description",
             "text",
@@ -164,7 +164,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Amount,
+        ColumnRole::Amount,
         &[
             "amount",
             "amt",
@@ -199,7 +199,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Credit,
+        ColumnRole::Credit,
         &[
             "credit",
             "credit amount",
@@ -241,7 +241,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Debit,
+        ColumnRole::Debit,
         &[
             "debit",
             "debit amount",
@@ -284,7 +284,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Sign,
+        ColumnRole::Sign,
         &[
             "debit/credit",
             "credit/debit",
@@ -306,9 +306,9 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
             "umsatzart",
         ],
     ),
-    (Role::Fee, &["fee", "fees", "charge", "gebühr", "gebühren", "commission", "frais", "手续费"]),
+    (ColumnRole::Fee, &["fee", "fees", "charge", "gebühr", "gebühren", "commission", "frais", "手续费"]),
     (
-        Role::Balance,
+        ColumnRole::Balance,
         &[
             "balance",
             "running balance",
@@ -336,7 +336,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
         ],
     ),
     (
-        Role::Currency,
+        ColumnRole::Currency,
         &[
             "currency",
             "ccy",
@@ -355,11 +355,11 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
             "通貨",
         ],
     ),
-    (Role::State, &["state", "status", "transaction status", "交易状态", "当前状态", "статус"]),
+    (ColumnRole::State, &["state", "status", "transaction status", "交易状态", "当前状态", "статус"]),
 ];
 
 /// Values in a direction column.
-const CREDITS: [&str; 14] = [
+const CREDIT_INDICATORS: [&str; 14] = [
     "credit",
     "cr",
     "cr.",
@@ -375,7 +375,7 @@ const CREDITS: [&str; 14] = [
     "收",
     "+",
 ];
-const DEBITS: [&str; 14] = [
+const DEBIT_INDICATORS: [&str; 14] = [
     "debit",
     "dr",
     "dr.",
@@ -393,7 +393,7 @@ const DEBITS: [&str; 14] = [
 ];
 
 /// Values for rows that neither credit nor debit the account.
-const NEUTRAL: [&str; 10] =
+const NEUTRAL_INDICATORS: [&str; 10] =
     ["", "neutral", "none", "n/a", "-", "/", "不计收支", "其他", "info", "information"];
 
 /// Substrings of the names of counterparty columns.
@@ -425,7 +425,7 @@ const COUNTERPARTY_NAMES: [&str; 24] = [
 ];
 
 /// Names of columns that can only contain the customer's own account.
-const OWN_ACCOUNT: [&str; 8] = [
+const OWN_ACCOUNT_COLUMN_NAMES: [&str; 8] = [
     "auftragskonto",
     "iban auftragskonto",
     "account id",
@@ -437,7 +437,7 @@ const OWN_ACCOUNT: [&str; 8] = [
 ];
 
 /// Status values for rows that moved no money.
-const NOT_EXECUTED: [&str; 13] = [
+const NOT_EXECUTED_STATUSES: [&str; 13] = [
     "reverted",
     "pending",
     "declined",
@@ -455,7 +455,7 @@ const NOT_EXECUTED: [&str; 13] = [
 
 /// Status values for rows that the bank has not booked yet. Once booked, they are exported again with a
 /// different date or text.
-const PENDING: [&str; 22] = [
+const PENDING_STATUSES: [&str; 22] = [
     "pending",
     "uncleared",
     "not posted",
@@ -481,7 +481,7 @@ const PENDING: [&str; 22] = [
 ];
 
 /// Status values for booked rows, each with the value used before booking.
-const BOOKED: [(&str, &str); 8] = [
+const BOOKED_AND_PENDING_STATUSES: [(&str, &str); 8] = [
     ("umsatz gebucht", "Umsatz vorgemerkt"),
     ("gebucht", "Vorgemerkt"),
     ("booked", "Pending"),
@@ -498,7 +498,7 @@ pub(super) fn all_column_names() -> Vec<String> {
 }
 
 /// Returns the columns that may have this role, most likely first.
-pub(super) fn columns(role: Role, header: &[String]) -> Vec<usize> {
+pub(super) fn columns(role: ColumnRole, header: &[String]) -> Vec<usize> {
     let names =
         COLUMN_NAMES.iter().filter(|(entry_role, _)| *entry_role == role).flat_map(|(_, names)| names.iter());
     let mut found = Vec::new();
@@ -515,7 +515,7 @@ pub(super) fn columns(role: Role, header: &[String]) -> Vec<usize> {
 
 /// Returns the column that holds each row's currency.
 pub(super) fn currency_column(header: &[String]) -> Option<usize> {
-    columns(Role::Currency, header).into_iter().next()
+    columns(ColumnRole::Currency, header).into_iter().next()
 }
 
 /// Strips units and full stops from names such as `Betrag (EUR)`, `Gutschrift in CHF`, `Débit euros` and
@@ -543,37 +543,37 @@ pub(super) fn is_counterparty(name: &str) -> bool {
 
 /// Returns whether a value marks a row as neither a credit nor a debit.
 pub(super) fn is_neutral(value: &str) -> bool {
-    NEUTRAL.contains(&&*canonical_name(value))
+    NEUTRAL_INDICATORS.contains(&&*canonical_name(value))
 }
 
 /// Returns whether a column can only contain the customer's own account.
 pub(super) fn is_own_account(name: &str) -> bool {
-    OWN_ACCOUNT.contains(&&*canonical_name(name))
+    OWN_ACCOUNT_COLUMN_NAMES.contains(&&*canonical_name(name))
 }
 
 /// Returns whether a value marks a credit or a debit, or `None` if it marks neither.
 pub(super) fn is_credit(value: &str) -> Option<bool> {
     let value = canonical_name(value);
-    if CREDITS.contains(&&*value) {
+    if CREDIT_INDICATORS.contains(&&*value) {
         return Some(true);
     }
-    DEBITS.contains(&&*value).then_some(false)
+    DEBIT_INDICATORS.contains(&&*value).then_some(false)
 }
 
 /// Returns whether a row with this status moved no money.
 pub(super) fn is_not_executed(value: &str) -> bool {
-    NOT_EXECUTED.contains(&&*canonical_name(value))
+    NOT_EXECUTED_STATUSES.contains(&&*canonical_name(value))
 }
 
 /// Returns whether a cell marks its row as not yet booked.
 pub(super) fn is_pending(cell: &str) -> bool {
-    PENDING.iter().any(|word| word.eq_ignore_ascii_case(cell))
+    PENDING_STATUSES.iter().any(|word| word.eq_ignore_ascii_case(cell))
 }
 
 /// Returns the pending status value that corresponds to a booked one.
 pub(super) fn pending_counterpart(value: &str) -> Option<&'static str> {
     let value = canonical_name(value);
-    BOOKED.iter().find(|(booked, _)| *booked == value).map(|(_, pending)| *pending)
+    BOOKED_AND_PENDING_STATUSES.iter().find(|(booked, _)| *booked == value).map(|(_, pending)| *pending)
 }
 
 #[cfg(test)]
@@ -583,16 +583,16 @@ mod tests {
     #[test]
     fn columns_are_recognised_by_name() {
         let header = ["Buchungstag", "Betrag (EUR)", "SALDO", "交易金额", "Art"].map(str::to_owned);
-        assert_eq!(columns(Role::Date, &header), [0]);
-        assert_eq!(columns(Role::Amount, &header), [1, 3]);
-        assert_eq!(columns(Role::Balance, &header), [2]);
-        assert_eq!(columns(Role::Fee, &header), [] as [usize; 0]);
+        assert_eq!(columns(ColumnRole::Date, &header), [0]);
+        assert_eq!(columns(ColumnRole::Amount, &header), [1, 3]);
+        assert_eq!(columns(ColumnRole::Balance, &header), [2]);
+        assert_eq!(columns(ColumnRole::Fee, &header), [] as [usize; 0]);
         assert_eq!((is_credit("CREDIT"), is_credit("借"), is_credit("x")), (Some(true), Some(false), None));
         let banks =
             ["Gutschrift in CHF", "Belastung in CHF", "Withdrawal Amt.", "Débit euros", "记账金额(收入)"];
         let banks = banks.map(str::to_owned);
-        assert_eq!(columns(Role::Credit, &banks), [0, 4]);
-        let mut debits = columns(Role::Debit, &banks);
+        assert_eq!(columns(ColumnRole::Credit, &banks), [0, 4]);
+        let mut debits = columns(ColumnRole::Debit, &banks);
         debits.sort_unstable();
         assert_eq!(debits, [1, 2, 3]);
         assert!(is_not_executed("REVERTED") && !is_not_executed("COMPLETED"));

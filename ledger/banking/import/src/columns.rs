@@ -12,9 +12,9 @@ pub(super) struct ColumnIndexes {
     pub(super) amount: Option<AmountColumns>,
     pub(super) account: Option<usize>,
     pub(super) ledger: Option<usize>,
-    pub(super) contra: Rules,
-    pub(super) code: Rules,
-    pub(super) skip: Rules,
+    pub(super) contra: RuleMatcher,
+    pub(super) code: RuleMatcher,
+    pub(super) skip: RuleMatcher,
     pub(super) user_data: [Option<usize>; 3],
     pub(super) balance: Option<usize>,
     pub(super) fee: Option<usize>,
@@ -39,14 +39,14 @@ impl AmountColumns {
 
 /// Rules given as lists of column values; the first match applies. Values are compared in normalised form,
 /// but if some differ only in spelling, each matches the rows that have exactly that spelling.
-pub(super) struct Rules {
+pub(super) struct RuleMatcher {
     columns: Vec<usize>,
     /// The conditions of each rule, with columns given as indexes into `columns`.
-    conditions: Vec<Vec<(usize, Values)>>,
+    conditions: Vec<Vec<(usize, AcceptedValues)>>,
 }
 
-impl Rules {
-    fn new(rules: Vec<Vec<(usize, Values)>>) -> Self {
+impl RuleMatcher {
+    fn new(rules: Vec<Vec<(usize, AcceptedValues)>>) -> Self {
         let mut columns: Vec<usize> = rules.iter().flatten().map(|(column, _)| *column).collect();
         columns.sort_unstable();
         columns.dedup();
@@ -66,9 +66,9 @@ impl Rules {
                 .iter()
                 .flatten()
                 .filter(move |(condition_index, _)| *condition_index == index);
-            Value::of(row.cell(*column), lists.map(|(_, values)| values))
+            CellValue::of(row.cell(*column), lists.map(|(_, values)| values))
         };
-        let cells: Vec<Value<'_>> = self.columns.iter().enumerate().map(value).collect();
+        let cells: Vec<CellValue<'_>> = self.columns.iter().enumerate().map(value).collect();
         self.conditions
             .iter()
             .position(|conditions| conditions.iter().all(|(index, values)| values.contains(&cells[*index])))
@@ -76,12 +76,12 @@ impl Rules {
 }
 
 /// The values that a condition accepts in a column.
-pub(super) struct Values {
+pub(super) struct AcceptedValues {
     exact: Vec<String>,
     canonical: Vec<String>,
 }
 
-impl Values {
+impl AcceptedValues {
     pub(super) fn new(values: &[String]) -> Self {
         Self {
             exact: values.iter().map(|value| value.trim().to_owned()).collect(),
@@ -89,23 +89,23 @@ impl Values {
         }
     }
 
-    pub(super) fn contains(&self, value: &Value<'_>) -> bool {
+    pub(super) fn contains(&self, value: &CellValue<'_>) -> bool {
         match value {
-            Value::Exact(cell) => self.exact.iter().any(|candidate| candidate == cell),
-            Value::Canonical(cell) => self.canonical.iter().any(|candidate| candidate == cell),
+            CellValue::Exact(cell) => self.exact.iter().any(|candidate| candidate == cell),
+            CellValue::Canonical(cell) => self.canonical.iter().any(|candidate| candidate == cell),
         }
     }
 }
 
 /// A cell's content, in the form used for matching.
-pub(super) enum Value<'r> {
+pub(super) enum CellValue<'r> {
     Exact(&'r str),
     Canonical(Cow<'r, str>),
 }
 
-impl<'r> Value<'r> {
+impl<'r> CellValue<'r> {
     /// Prepares a cell for matching against all of these lists.
-    pub(super) fn of<'v>(cell: &'r str, mut lists: impl Iterator<Item = &'v Values>) -> Self {
+    pub(super) fn of<'v>(cell: &'r str, mut lists: impl Iterator<Item = &'v AcceptedValues>) -> Self {
         let is_exact = lists.any(|list| list.exact.iter().any(|candidate| candidate == cell));
         if is_exact { Self::Exact(cell) } else { Self::Canonical(canonical_name(cell)) }
     }
@@ -120,17 +120,17 @@ impl ColumnIndexes {
         let resolve_optional = |key: &str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
         };
-        let rules = |key: &str, rule_conditions: Vec<&Condition>| -> Result<Rules, String> {
+        let rules = |key: &str, rule_conditions: Vec<&Condition>| -> Result<RuleMatcher, String> {
             let mut found = Vec::new();
             for when in rule_conditions {
                 let columns = when.iter().map(|(name, values)| {
                     let column =
                         name.parse().map_or_else(|_| ColumnRef::Name(name.clone()), ColumnRef::Number);
-                    resolve(key, &column).map(|index| (index, Values::new(values)))
+                    resolve(key, &column).map(|index| (index, AcceptedValues::new(values)))
                 });
                 found.push(columns.collect::<Result<Vec<_>, String>>()?);
             }
-            Ok(Rules::new(found))
+            Ok(RuleMatcher::new(found))
         };
         let amount = match &mapping.amount {
             None => None,

@@ -1,21 +1,21 @@
 //! Groups the rows of an import by day, oldest first, in posting order.
 
 use crate::error::ImportError;
-use crate::row::{Convention, ImportRow, ResolvedRow};
+use crate::row::{FileConventions, ImportRow, ResolvedRow};
 use crate::spool::{Spool, SpooledRows};
 use std::collections::{HashMap, HashSet};
 
 /// An iterator over the days of an import.
-pub(crate) struct Days<'s> {
+pub(crate) struct RowsByDay<'s> {
     rows: SpooledRows<'s>,
     next: Option<ImportRow>,
-    convention: Convention,
+    convention: FileConventions,
     overlapping: u64,
 }
 
-impl<'s> Days<'s> {
+impl<'s> RowsByDay<'s> {
     /// Starts at the oldest day.
-    pub(crate) fn new(spool: &'s Spool, convention: Convention) -> Result<Self, ImportError> {
+    pub(crate) fn new(spool: &'s Spool, convention: FileConventions) -> Result<Self, ImportError> {
         let mut rows = spool.rows()?;
         let next = rows.next()?;
         Ok(Self { rows, next, convention, overlapping: 0 })

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The number of rejected records that are listed. The rest are only counted.
-const LISTED_MAX: usize = 20;
+const LISTED_REJECTIONS_MAX: usize = 20;
 
 /// The kind of data in an export file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -76,7 +76,7 @@ pub struct ImportSummary {
 impl ImportSummary {
     fn reject(&mut self, line: u64, reason: &str) {
         self.rejected += 1;
-        if self.rejections.len() < LISTED_MAX {
+        if self.rejections.len() < LISTED_REJECTIONS_MAX {
             self.rejections.push(format!("line {line}: {reason}"));
         }
     }

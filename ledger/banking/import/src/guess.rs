@@ -5,10 +5,10 @@
 
 mod draft;
 
-use crate::balance_rule::{BalanceRule, plain_form};
-use crate::check::{Checked, check};
+use crate::balance_rule::{BalanceRule, plain_amount_format};
+use crate::check::{FirstPassResult, check};
 use crate::date::date_text;
-use crate::days::Days;
+use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::mapping::Mapping;
 use crate::progress::ImportProgress;
@@ -41,9 +41,9 @@ pub fn preview(file: &Path, text: &str, progress: &ImportProgress) -> MappingPre
     read().unwrap_or_else(|error| MappingPreview { error: Some(error), ..MappingPreview::default() })
 }
 
-fn first_rows(mapping: &Mapping, checked: &Checked) -> Result<Vec<[String; 5]>, ImportError> {
-    let form = plain_form(mapping);
-    let mut days = Days::new(&checked.spool, checked.convention)?;
+fn first_rows(mapping: &Mapping, checked: &FirstPassResult) -> Result<Vec<[String; 5]>, ImportError> {
+    let form = plain_amount_format(mapping);
+    let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
     let mut rows = Vec::new();
     while rows.len() < PREVIEW_ROWS {
         let day = days.next_day()?;

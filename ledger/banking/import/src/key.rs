@@ -16,15 +16,15 @@ use crate::date::canonical_date;
 use fen_tabular::{AmountFormat, TableRow, padded, plain_number, strip_leading_zeros, tidy};
 use jiff::ToSpan as _;
 use jiff::civil::Date;
-use spelling::{normalize_cell, normalize_time, other_decimals};
+use spelling::{normalize_cell, normalize_time, toggle_trailing_zeros};
 use std::borrow::Cow;
 
-/// The separator between the keys in [`Key::alternatives`]. No bank uses this character.
+/// The separator between the keys in [`RowKey::alternatives`]. No bank uses this character.
 const TEXT_SEPARATOR: char = '\u{1e}';
 
 /// The key that identifies a row.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Key {
+pub(crate) struct RowKey {
     /// The cells of the key columns, joined by [`KEY_SEPARATOR`].
     pub(crate) text: Box<str>,
     /// The raw text in the file, if it differs.
@@ -34,19 +34,19 @@ pub(crate) struct Key {
     pub(crate) alternatives: Box<str>,
 }
 
-impl From<&str> for Key {
+impl From<&str> for RowKey {
     fn from(text: &str) -> Self {
         Self { text: text.into(), raw: None, alternatives: "".into() }
     }
 }
 
-impl From<String> for Key {
+impl From<String> for RowKey {
     fn from(text: String) -> Self {
         Self { text: text.into(), raw: None, alternatives: "".into() }
     }
 }
 
-impl Key {
+impl RowKey {
     /// Returns the raw text in the file.
     pub(crate) fn raw_text(&self) -> &str {
         self.raw.as_deref().unwrap_or(&self.text)
@@ -71,7 +71,7 @@ impl Key {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
         let mut variants: Vec<String> =
             std::iter::once(&*self.text).chain(alternatives).map(str::to_owned).collect();
-        let stripped: Vec<String> = variants.iter().filter_map(|text| bare(text)).collect();
+        let stripped: Vec<String> = variants.iter().filter_map(|text| without_leading_zeros(text)).collect();
         variants.extend(stripped);
         variants.dedup();
         variants
@@ -80,7 +80,7 @@ impl Key {
     /// Returns this key's variants with seconds added to or removed from its time. Spreadsheets omit the seconds
     /// in cells with a date and a time.
     pub(crate) fn seconds_variants(&self) -> Vec<String> {
-        if timed_cell(&self.text).is_none() {
+        if find_time_cell(&self.text).is_none() {
             return Vec::new();
         }
         self.variants().iter().flat_map(|text| seconds_variants(text)).collect()
@@ -88,28 +88,31 @@ impl Key {
 
     /// Returns whether the key has a time with seconds.
     pub(crate) fn has_seconds(&self) -> bool {
-        timed_cell(&self.text).is_some_and(|(_, has_seconds)| has_seconds)
+        find_time_cell(&self.text).is_some_and(|(_, has_seconds)| has_seconds)
     }
 
     /// Returns whether the key has a time without seconds, which may have been dropped.
     pub(crate) fn has_no_seconds(&self) -> bool {
-        timed_cell(&self.text).is_some_and(|(_, has_seconds)| !has_seconds)
+        find_time_cell(&self.text).is_some_and(|(_, has_seconds)| !has_seconds)
     }
 
     /// Returns the key as a spreadsheet would save it, with or without seconds.
     pub(crate) fn as_resaved(&self, with_seconds: bool) -> Box<str> {
-        let text = bare(&self.text).unwrap_or_else(|| self.text.to_string());
+        let text = without_leading_zeros(&self.text).unwrap_or_else(|| self.text.to_string());
         let cells = text.split(KEY_SEPARATOR).map(|cell| {
-            other_decimals(cell).filter(|other| other.len() < cell.len()).unwrap_or_else(|| cell.to_owned())
+            toggle_trailing_zeros(cell)
+                .filter(|other| other.len() < cell.len())
+                .unwrap_or_else(|| cell.to_owned())
         });
         let text = cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string());
-        let drops_seconds = !with_seconds && timed_cell(&text).is_some_and(|(_, has_seconds)| has_seconds);
+        let drops_seconds =
+            !with_seconds && find_time_cell(&text).is_some_and(|(_, has_seconds)| has_seconds);
         if drops_seconds { seconds_variants(&text).concat().into() } else { text.into() }
     }
 }
 
 /// Strips leading zeros from a key's numbers. Returns `None` if there are none.
-fn bare(text: &str) -> Option<String> {
+fn without_leading_zeros(text: &str) -> Option<String> {
     if !text.split(KEY_SEPARATOR).any(|cell| strip_leading_zeros(cell).is_some()) {
         return None;
     }
@@ -118,7 +121,7 @@ fn bare(text: &str) -> Option<String> {
 }
 
 /// Returns the first cell of a key that ends with a time, and whether that time has seconds.
-fn timed_cell(text: &str) -> Option<(usize, bool)> {
+fn find_time_cell(text: &str) -> Option<(usize, bool)> {
     text.split(KEY_SEPARATOR).enumerate().find_map(|(index, cell)| {
         let time = cell.rsplit(' ').next().unwrap_or_default();
         let is_time =
@@ -129,7 +132,7 @@ fn timed_cell(text: &str) -> Option<(usize, bool)> {
 
 /// Returns the key without its seconds or, if it has none, with every possible value of them.
 fn seconds_variants(text: &str) -> Vec<String> {
-    let Some((index, has_seconds)) = timed_cell(text) else { return Vec::new() };
+    let Some((index, has_seconds)) = find_time_cell(text) else { return Vec::new() };
     let cells: Vec<&str> = text.split(KEY_SEPARATOR).collect();
     let with_cell = |cell: &str| {
         let mut cells = cells.clone();
@@ -143,11 +146,11 @@ fn seconds_variants(text: &str) -> Vec<String> {
     (1..60).map(|second| with_cell(&format!("{cell}:{second:02}"))).collect()
 }
 
-impl Key {
+impl RowKey {
     /// Returns whether the key has numbers without leading zeros, which may have been dropped.
     pub(crate) fn has_unpadded_numbers(&self) -> bool {
         let is_unpadded =
-            |cell: &str| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
+            |cell: &str| padded(cell, REFERENCE_DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
         self.text.split(KEY_SEPARATOR).any(is_unpadded)
     }
 
@@ -170,11 +173,14 @@ impl Key {
             .text
             .split(KEY_SEPARATOR)
             .enumerate()
-            .filter(|(_, cell)| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none())
+            .filter(|(_, cell)| {
+                padded(cell, REFERENCE_DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none()
+            })
             .map(|(index, cell)| (index, cell.len()))
             .collect();
-        let widths =
-            |(index, length): (usize, usize)| (length + 1..=DIGITS_MAX).map(move |digits| (index, digits));
+        let widths = |(index, length): (usize, usize)| {
+            (length + 1..=REFERENCE_DIGITS_MAX).map(move |digits| (index, digits))
+        };
         let mut paddings: Vec<Padding> =
             lengths.iter().flat_map(|number| widths(*number)).map(|one| Padding(vec![one])).collect();
         for (index, first) in lengths.iter().enumerate().filter(|_| pairs) {
@@ -199,7 +205,7 @@ fn padded_key(text: &str, padding: &Padding) -> Option<String> {
 }
 
 /// The maximum number of digits in a bank's reference number.
-const DIGITS_MAX: usize = 24;
+const REFERENCE_DIGITS_MAX: usize = 24;
 
 /// The widths to which some cells of a key are padded with zeros.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -225,11 +231,11 @@ pub(crate) fn legacy(raw: &str) -> Vec<String> {
 
 /// Returns the ISO 8859-1 character with the same code as a Windows-1252 character.
 fn latin_1(character: char) -> Option<char> {
-    const WINDOWS: [char; 32] = [
+    const WINDOWS_1252_CHARACTERS: [char; 32] = [
         '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
         '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
     ];
-    let index = WINDOWS.iter().position(|windows| *windows == character)?;
+    let index = WINDOWS_1252_CHARACTERS.iter().position(|windows| *windows == character)?;
     char::from_u32(0x80 + u32::try_from(index).ok()?)
 }
 
@@ -249,14 +255,14 @@ pub(super) struct KeyFormat {
 
 impl KeyFormat {
     /// Builds the key of a row. `day` is its date in days since 1970-01-01.
-    pub(super) fn key(&self, row: TableRow<'_>, day: u32) -> Key {
+    pub(super) fn key(&self, row: TableRow<'_>, day: u32) -> RowKey {
         let row_date = Date::constant(1970, 1, 1).checked_add(i64::from(day).days()).unwrap_or(Date::MAX);
         let cells: Vec<KeyCell<'_>> =
             self.columns.iter().map(|column| self.cell(*column, row.cell(*column), row_date)).collect();
         let normalized: Vec<&str> = cells.iter().map(|cell| &*cell.normalized).collect();
         let others = [join_variant(&cells, KeyCell::legacy), join_variant(&cells, KeyCell::with_other_zeros)];
         let others: Vec<Box<str>> = others.into_iter().flatten().collect();
-        Key {
+        RowKey {
             text: normalized.join(&KEY_SEPARATOR.to_string()).into(),
             raw: join_variant(&cells, KeyCell::differing_value),
             alternatives: others.join(&TEXT_SEPARATOR.to_string()).into(),
@@ -277,7 +283,7 @@ impl KeyFormat {
         let normalized = normalize_cell(raw, &self.date.1, row_date);
         let legacy = plain_number(raw).map_or_else(|| tidy(raw), |(digits, _)| digits);
         let legacy = (legacy != normalized).then(|| legacy.into_owned());
-        KeyCell { raw, zeros: other_decimals(&normalized), normalized, legacy }
+        KeyCell { raw, zeros: toggle_trailing_zeros(&normalized), normalized, legacy }
     }
 
     /// Returns the row's normalised date and time, and their form in release 0.2.0 if that differs.
@@ -342,7 +348,7 @@ mod tests {
     use super::*;
     use fen_tabular::{Table, TableConfig};
 
-    fn keys(file: &str) -> Vec<Key> {
+    fn keys(file: &str) -> Vec<RowKey> {
         let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..AmountFormat::of(2) };
         let is_comma = file.contains(",5");
         let form = KeyFormat {
@@ -381,27 +387,27 @@ mod tests {
 
     #[test]
     fn leading_zeros_are_added_and_stripped() {
-        let clean = Key::from("DE\u{1f}0017\u{1f}5");
+        let clean = RowKey::from("DE\u{1f}0017\u{1f}5");
         assert_eq!(clean.resaved_variants(), ["DE\u{1f}17\u{1f}5"]);
-        let saved = Key::from("DE\u{1f}17\u{1f}5");
+        let saved = RowKey::from("DE\u{1f}17\u{1f}5");
         let paddings = saved.paddings(false);
         let pads_to = |padding: &Padding, text: &str| saved.padded(padding) == [text];
         assert!(paddings.iter().any(|padding| pads_to(padding, &clean.text)));
         assert!(saved.padded(&Padding(vec![(1, 2)])).is_empty(), "the number already has that many digits");
         let both = saved.paddings(true);
         assert!(both.iter().any(|padding| pads_to(padding, "DE\u{1f}0017\u{1f}05")));
-        assert!(Key::from("rent\u{1f}5.00").paddings(true).is_empty());
+        assert!(RowKey::from("rent\u{1f}5.00").paddings(true).is_empty());
     }
 
     #[test]
     fn legacy_keys_are_generated() {
-        let key = Key::from("Bäcker\u{1f}5 €");
+        let key = RowKey::from("Bäcker\u{1f}5 €");
         assert_eq!(
             key.legacy_keys(),
             ["B\u{c3}\u{a4}cker\u{1f}5 \u{e2}\u{82}\u{ac}", "Bäcker\u{1f}5 \u{80}"]
         );
-        assert!(Key::from("rent\u{1f}5.00").legacy_keys().is_empty());
-        let saved = Key { text: "5,00".into(), raw: Some("5".into()), alternatives: "".into() };
+        assert!(RowKey::from("rent\u{1f}5.00").legacy_keys().is_empty());
+        let saved = RowKey { text: "5,00".into(), raw: Some("5".into()), alternatives: "".into() };
         assert_eq!(saved.legacy_keys(), ["5"]);
         let spelt = &keys("Datum;Text;Betrag;Nr\n01.03.2025;OCT1;-1,50;12.50\n")[0];
         assert_eq!(&*spelt.text, "01.03.2025\u{1f}OCT-1\u{1f}-1,50\u{1f}12.50");
@@ -412,12 +418,13 @@ mod tests {
 
     #[test]
     fn seconds_are_added_and_stripped() {
-        let (clean, saved) = (Key::from("2026-03-02 14:05:33\u{1f}x"), Key::from("2026-03-02 14:05\u{1f}x"));
+        let (clean, saved) =
+            (RowKey::from("2026-03-02 14:05:33\u{1f}x"), RowKey::from("2026-03-02 14:05\u{1f}x"));
         assert_eq!(clean.seconds_variants(), [&*saved.text]);
         assert!(saved.seconds_variants().iter().any(|text| **text == *clean.text));
         assert!(clean.has_seconds() && !saved.has_seconds());
-        assert!(Key::from("5.00\u{1f}DE 14").seconds_variants().is_empty());
-        let bank = Key::from("2026-03-02 14:05:33\u{1f}0017\u{1f}12.50");
+        assert!(RowKey::from("5.00\u{1f}DE 14").seconds_variants().is_empty());
+        let bank = RowKey::from("2026-03-02 14:05:33\u{1f}0017\u{1f}12.50");
         assert_eq!(&*bank.as_resaved(false), "2026-03-02 14:05\u{1f}17\u{1f}12.5");
         assert_eq!(&*bank.as_resaved(true), "2026-03-02 14:05:33\u{1f}17\u{1f}12.5");
     }

@@ -33,10 +33,10 @@ use std::path::{Path, PathBuf};
 use uuid::Uuid;
 
 /// Maximum number of loans per command.
-const LOANS_MAX: usize = 500;
+const LOANS_PER_COMMAND_MAX: usize = 500;
 
 /// Maximum number of rejected loans listed individually. The rest are only counted.
-const LISTED_MAX: usize = 20;
+const LISTED_REJECTIONS_MAX: usize = 20;
 
 /// A loan as read from its row.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -105,7 +105,7 @@ impl RejectedLoan {
 impl LoanImportSummary {
     fn record_rejection(&mut self, loan: &Loan, step: &str, status: String) {
         self.rejected_count += 1;
-        if self.rejected.len() < LISTED_MAX {
+        if self.rejected.len() < LISTED_REJECTIONS_MAX {
             let loan = format!("line {}: loan {}: {step}", loan.line, loan.key);
             self.rejected.push(RejectedLoan { loan, status });
         }
@@ -135,7 +135,7 @@ impl LoanImport {
         let mut migration =
             LoanMigration { books, mapping: &self.mapping, as_of, summary: LoanImportSummary::default() };
         migration.ensure_business_date()?;
-        for loans in self.loans.chunks(LOANS_MAX) {
+        for loans in self.loans.chunks(LOANS_PER_COMMAND_MAX) {
             migration.import_batch(loans)?;
         }
         Ok(migration.summary)
@@ -162,7 +162,7 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, ImportError> {
     })?;
     let mut loans = Vec::new();
     while let Some(row) = table.next_row().map_err(|error| rejected_file(error.to_string()))? {
-        let loan = loan(row, mapping, &columns);
+        let loan = parse_loan_row(row, mapping, &columns);
         loans.push(loan.map_err(|message| {
             rejected_file(format!("line {}: {message}; nothing was imported", row.line()))
         })?);
@@ -170,7 +170,7 @@ fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, ImportError> {
     Ok(loans)
 }
 
-fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Result<Loan, String> {
+fn parse_loan_row(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Result<Loan, String> {
     let currency = Currency::from_number(mapping.ledger);
     let form = AmountFormat {
         decimal: mapping.decimal,
@@ -240,7 +240,7 @@ impl LoanMigration<'_> {
         Uuid::new_v5(&self.mapping.namespace(), name.as_bytes()).as_u128()
     }
 
-    fn contra(&self) -> AccountId {
+    fn contra_account_id(&self) -> AccountId {
         AccountId::new(super::posting::contra_id(self.mapping.ledger, self.mapping.contra.number))
     }
 
@@ -258,7 +258,7 @@ impl LoanMigration<'_> {
     }
 
     fn import_batch(&mut self, loans: &[Loan]) -> Result<(), ImportError> {
-        let (mapping, contra) = (self.mapping, self.contra());
+        let (mapping, contra) = (self.mapping, self.contra_account_id());
         let ledger = LedgerCode::new(mapping.ledger);
         let account = |id, code| Account { id, ledger, code: Code::new(code), ..Account::default() };
         let mut accounts: Vec<Account> =
@@ -294,12 +294,12 @@ impl LoanMigration<'_> {
         if accepted.is_empty() {
             return Ok(());
         }
-        self.absorb_principal(&accepted, contra)?;
+        self.move_principal_to_contra(&accepted, contra)?;
         self.repay(&accepted, contra)
     }
 
     /// Moves the disbursed principal to the contra account, since the customer received it long ago.
-    fn absorb_principal(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
+    fn move_principal_to_contra(&mut self, loans: &[&Loan], contra: AccountId) -> Result<(), ImportError> {
         let events = loans.iter().map(|loan| Transfer {
             id: TransferId::new(self.event_id(loan, "principal")),
             debit_account_id: AccountId::new(loan.account),
@@ -323,7 +323,7 @@ impl LoanMigration<'_> {
         for (loan, found) in loans.iter().zip(&found) {
             let already_paid = found.as_ref().map_or(0, |found| found.paid.total().0 + found.overpaid.0);
             let instalments = found.as_ref().map_or(&[][..], |found| &found.instalments);
-            let payments = payments(instalments, loan.paid, already_paid, self.as_of);
+            let payments = repayments_to_post(instalments, loan.paid, already_paid, self.as_of);
             for (number, (on, minor)) in payments.into_iter().enumerate() {
                 let amount = Amount::new(minor.unsigned_abs());
                 events.push(LoanOrder {
@@ -335,7 +335,8 @@ impl LoanMigration<'_> {
                 payers.push(*loan);
             }
         }
-        for (events, payers) in events.chunks(LOANS_MAX).zip(payers.chunks(LOANS_MAX)) {
+        for (events, payers) in events.chunks(LOANS_PER_COMMAND_MAX).zip(payers.chunks(LOANS_PER_COMMAND_MAX))
+        {
             let statuses = statuses(&self.books.apply_loan_events(events)?);
             self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be migrated");
         }
@@ -352,7 +353,12 @@ impl LoanMigration<'_> {
 
 /// Returns the repayments still to be posted, each on the due date that it covers. Any excess over what was
 /// due is dated on the file's as-of date. Penalties are excluded, because these payments were made on time.
-fn payments(instalments: &[InstalmentView], paid: i128, already_paid: i128, as_of: Day) -> Vec<(Day, i128)> {
+fn repayments_to_post(
+    instalments: &[InstalmentView],
+    paid: i128,
+    already_paid: i128,
+    as_of: Day,
+) -> Vec<(Day, i128)> {
     let without_penalties = |parts: &ComponentAmounts| parts.total().0 - parts.penalties.0;
     let mut remaining = paid - already_paid;
     let mut payments = Vec::new();
@@ -402,17 +408,17 @@ mod tests {
     fn payments_cover_the_oldest_instalments_first() {
         let mut rows = ["2026-01-01", "2026-02-01", "2026-03-01"].map(instalment);
         let as_of = Day::parse("2026-02-10").unwrap();
-        let paid = |amount| payments(&rows, amount, 0, as_of);
+        let paid = |amount| repayments_to_post(&rows, amount, 0, as_of);
         let on = |day: &str, amount| (Day::parse(day).unwrap(), amount);
         assert_eq!(paid(0), []);
         assert_eq!(paid(150), [on("2026-01-01", 105), on("2026-02-01", 45)]);
         assert_eq!(paid(215), [on("2026-01-01", 105), on("2026-02-01", 105), on("2026-02-10", 5)]);
         rows[0].paid = rows[0].due;
         assert_eq!(
-            payments(&rows, 150, 105, as_of),
+            repayments_to_post(&rows, 150, 105, as_of),
             [on("2026-02-01", 45)],
             "an interrupted import resumes with the remainder"
         );
-        assert_eq!(payments(&rows, 105, 105, as_of), [], "nothing is paid twice");
+        assert_eq!(repayments_to_post(&rows, 105, 105, as_of), [], "nothing is paid twice");
     }
 }

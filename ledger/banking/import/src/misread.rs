@@ -5,14 +5,14 @@
 //! nothing may be posted.
 
 use crate::balance_check::CheckedRow;
-use crate::running_balance::Agreement;
+use crate::running_balance::BalanceMatch;
 
 /// Up to one row in this many may have an inverted sign and only be reported, as a bank error in a long file.
-const INVERTED_RATIO: u64 = 20;
+const ROWS_PER_TOLERATED_INVERSION: u64 = 20;
 
 /// The evidence from the balances so far.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Evidence {
+pub(crate) struct MisreadDetector {
     /// The number of rows that follow another balance of their account, and how many of those are
     /// inconsistent.
     checked: u64,
@@ -31,12 +31,12 @@ struct SignCheckCounts {
     line: u64,
 }
 
-impl Evidence {
+impl MisreadDetector {
     /// Adds a row to the evidence. `rounding` is the source's rounding tolerance.
     pub(crate) fn observe(&mut self, checked_row: &CheckedRow, rounding: i128) {
         let row = &checked_row.row;
         let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
-        let is_broken = agreement == Agreement::Breaks;
+        let is_broken = agreement == BalanceMatch::Breaks;
         self.checked += u64::from(checked_row.has_previous_balance);
         self.broken += u64::from(checked_row.has_previous_balance && is_broken);
         if row.amount == 0 {
@@ -56,11 +56,11 @@ impl Evidence {
 
     /// Returns the reason why nothing may be posted and a hint, or `None` if at most isolated balances are
     /// inconsistent.
-    pub(crate) fn objection(&self) -> Option<(String, &'static str)> {
+    pub(crate) fn rejection_reason(&self) -> Option<(String, &'static str)> {
         for (direction, parsed_as, actual) in
             [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]
         {
-            if direction.inverted * INVERTED_RATIO > direction.inverted + direction.consistent {
+            if direction.inverted * ROWS_PER_TOLERATED_INVERSION > direction.inverted + direction.consistent {
                 let SignCheckCounts { inverted, line, .. } = direction;
                 return Some((
                     format!(
@@ -91,7 +91,7 @@ mod tests {
 
     fn objection(rows: &[(i128, i128)]) -> Option<String> {
         let mut checker = BalanceChecker::new(RowOrder::AsInTheFile, 0, OpeningRule::Zero);
-        let mut evidence = Evidence::default();
+        let mut evidence = MisreadDetector::default();
         let rows = rows.iter().copied().zip(1..).map(|((amount, balance), number)| ResolvedRow {
             number,
             line: number,
@@ -106,7 +106,7 @@ mod tests {
             user_data: (0, 0, 0),
         });
         checker.check_day(rows.collect()).iter().for_each(|checked_row| evidence.observe(checked_row, 0));
-        evidence.objection().map(|(message, _)| message)
+        evidence.rejection_reason().map(|(message, _)| message)
     }
 
     #[test]

@@ -27,10 +27,10 @@ use fen_book::{
 use std::collections::{HashMap, HashSet};
 
 /// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
-const LISTED_MAX: usize = 1_000;
+const LISTED_ROWS_MAX: usize = 1_000;
 
 /// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
-const CLAIMED_MAX: usize = 1 << 20;
+const CLAIMED_IDS_MAX: usize = 1 << 20;
 
 /// Maximum number of retries of a rejected row, across all imports.
 const ATTEMPTS_MAX: u16 = 100;
@@ -134,7 +134,7 @@ impl<'a> BatchPoster<'a> {
             retries: Vec::new(),
             paddings: Vec::new(),
             claimed: HashSet::new(),
-            probes: leading_zeros::PROBES_MAX,
+            probes: leading_zeros::PADDING_PROBES_MAX,
             counts: PostingCounts { present: skip, ..PostingCounts::default() },
         })
     }
@@ -180,7 +180,7 @@ impl<'a> BatchPoster<'a> {
             let id = contra_id(imported.ledger, rule.number);
             if !self.opened.contains(&id) {
                 self.flush()?;
-                self.open(id, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
+                self.queue_account_opening(id, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
                 self.flush()?;
             }
         }
@@ -206,8 +206,8 @@ impl<'a> BatchPoster<'a> {
         let imported = accounts.get(row.account);
         let rule = &self.mapping.contra[row.contra as usize];
         let contra = contra_id(imported.ledger, rule.number);
-        self.open(contra, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
-        self.open(
+        self.queue_account_opening(contra, imported.ledger, rule.code, AccountFlags::NONE, &rule.name);
+        self.queue_account_opening(
             imported.id,
             imported.ledger,
             self.mapping.account.code,
@@ -242,7 +242,7 @@ impl<'a> BatchPoster<'a> {
     pub(crate) fn flush(&mut self) -> Result<(), ImportError> {
         self.flush_openings()?;
         for batch in std::mem::take(&mut self.accounts).chunks(self.batch) {
-            let statuses = self.open_all(batch.to_vec())?;
+            let statuses = self.open_accounts(batch.to_vec())?;
             for (account, (status, _)) in batch.iter().zip(statuses) {
                 if status == CreateAccountStatus::Created {
                     self.counts.accounts_opened += 1;
@@ -253,10 +253,10 @@ impl<'a> BatchPoster<'a> {
         }
         let mut requested = std::mem::take(&mut self.transfers);
         while !requested.is_empty() {
-            let new = self.skip_present(requested)?;
-            let new = self.skip_padded(new)?;
+            let new = self.skip_already_posted(requested)?;
+            let new = self.skip_posted_with_padding(new)?;
             let overtaken = self.post(new)?;
-            self.post_now(overtaken)?;
+            self.post_with_current_timestamps(overtaken)?;
             requested = std::mem::take(&mut self.retries);
         }
         Ok(())
@@ -277,7 +277,7 @@ impl<'a> BatchPoster<'a> {
     /// Opens the accounts that are themselves rows.
     fn flush_openings(&mut self) -> Result<(), ImportError> {
         let (accounts, pending): (Vec<Account>, Vec<PendingRow>) = self.openings.drain(..).unzip();
-        let statuses = self.open_all(accounts)?;
+        let statuses = self.open_accounts(accounts)?;
         for (pending, (status, is_late)) in pending.into_iter().zip(statuses) {
             let row_outcome = match status == CreateAccountStatus::Created {
                 true => RowOutcome::Created,
@@ -293,7 +293,7 @@ impl<'a> BatchPoster<'a> {
 
     /// Opens accounts, each on its own date or as soon after as the ledger allows. Returns each status and
     /// whether the account was late.
-    fn open_all(
+    fn open_accounts(
         &mut self,
         mut accounts: Vec<Account>,
     ) -> Result<Vec<(CreateAccountStatus, bool)>, ImportError> {
@@ -346,10 +346,13 @@ impl<'a> BatchPoster<'a> {
     }
 
     /// Counts the rows that are already in the ledger and returns the others.
-    fn skip_present(&mut self, requested: Vec<PendingTransfer>) -> Result<Vec<PendingTransfer>, ImportError> {
+    fn skip_already_posted(
+        &mut self,
+        requested: Vec<PendingTransfer>,
+    ) -> Result<Vec<PendingTransfer>, ImportError> {
         let until = self.timestamps.until;
         let may_exist = |transfer: &Transfer| until.only_now || transfer.timestamp <= until.transfers;
-        if self.claimed.len() >= CLAIMED_MAX {
+        if self.claimed.len() >= CLAIMED_IDS_MAX {
             self.claimed.clear();
         }
         self.claimed.extend(requested.iter().map(|(transfer, _)| transfer.id));
@@ -373,7 +376,7 @@ impl<'a> BatchPoster<'a> {
                 ids.filter_map(|id| {
                     Some((*id, Transfer { id: transfer.id, ..*found_by_alternative.get(id)? }))
                 })
-                .find(|(_, lookup_transfers)| self.is_same(lookup_transfers, &transfer))
+                .find(|(_, existing)| self.is_same_transfer(existing, &transfer))
             };
             let own_match =
                 found.get(&transfer.id).map(|lookup_transfers| (lookup_transfers.id, *lookup_transfers));
@@ -382,7 +385,7 @@ impl<'a> BatchPoster<'a> {
                 lookup_transfers
             });
             match lookup_transfers {
-                Some(lookup_transfers) if self.is_same(&lookup_transfers, &transfer) => {
+                Some(lookup_transfers) if self.is_same_transfer(&lookup_transfers, &transfer) => {
                     let row_outcome =
                         RowOutcome::exists(self.day_field.belongs_to_day(&lookup_transfers, pending.day));
                     self.counts.count(row_outcome, pending, "exists");
@@ -405,13 +408,13 @@ impl<'a> BatchPoster<'a> {
     }
 
     /// Returns whether two transfers are equal, ignoring the booking time and how the date is stored.
-    fn is_same(&self, lookup_transfers: &Transfer, requested: &Transfer) -> bool {
+    fn is_same_transfer(&self, existing: &Transfer, requested: &Transfer) -> bool {
         let plain = |transfer: &Transfer| Transfer {
             flags: transfer.flags.without(TransferFlags::IMPORTED),
             timestamp: Timestamp::ZERO,
             ..self.day_field.with_day(*transfer, 0)
         };
-        plain(lookup_transfers) == plain(requested)
+        plain(existing) == plain(requested)
     }
 
     /// Posts rows on their own dates, or directly after the ledger's latest entry. Returns the rows that the
@@ -455,7 +458,7 @@ impl<'a> BatchPoster<'a> {
     }
 
     /// Posts rows with timestamps assigned by the ledger, like ordinary transfers.
-    fn post_now(&mut self, requested: Vec<PendingTransfer>) -> Result<(), ImportError> {
+    fn post_with_current_timestamps(&mut self, requested: Vec<PendingTransfer>) -> Result<(), ImportError> {
         if requested.is_empty() {
             return Ok(());
         }
@@ -480,7 +483,7 @@ impl<'a> BatchPoster<'a> {
     }
 
     /// Queues an account for opening if this import has not seen it before.
-    fn open(&mut self, id: u128, ledger: u32, code: u16, flags: AccountFlags, name: &str) {
+    fn queue_account_opening(&mut self, id: u128, ledger: u32, code: u16, flags: AccountFlags, name: &str) {
         if !self.opened.insert(id) {
             return;
         }
@@ -540,7 +543,7 @@ impl PostingCounts {
             RowOutcome::Rejected => self.rejected += 1,
         }
         if matches!(row_outcome, RowOutcome::Duplicate | RowOutcome::Rejected)
-            && self.not_posted.len() < LISTED_MAX
+            && self.not_posted.len() < LISTED_ROWS_MAX
         {
             self.not_posted.push(UnpostedRow {
                 row: pending.row,

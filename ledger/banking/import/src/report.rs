@@ -7,7 +7,7 @@ use crate::date::date_text;
 use crate::error::ImportError;
 use crate::mapping::ImportedKind;
 use crate::posting::PostingCounts;
-use crate::running_balance::Agreement;
+use crate::running_balance::BalanceMatch;
 use fen_tabular::{AmountFormat, as_text_cell};
 use serde::Serialize;
 use std::fs::File;
@@ -15,7 +15,7 @@ use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 
 /// Maximum number of breaks listed in the output and the JSON. The report file has all of them.
-const BREAKS_NAMED_MAX: usize = 1_000;
+const LISTED_BREAKS_MAX: usize = 1_000;
 
 /// A row whose printed balance differs.
 #[derive(Serialize, Clone, PartialEq, Eq, Debug)]
@@ -45,13 +45,13 @@ pub struct Difference {
 }
 
 /// Writes differences as they are found.
-pub(crate) struct Report {
+pub(crate) struct DifferenceReport {
     form: AmountFormat,
     file: Option<(PathBuf, csv::Writer<BufWriter<File>>)>,
     breaks: Vec<Difference>,
 }
 
-impl Report {
+impl DifferenceReport {
     /// Starts a report. Without a path no file is written, but breaks are still collected.
     pub(crate) fn new(path: Option<PathBuf>, form: AmountFormat) -> Result<Self, ImportError> {
         let file = match path {
@@ -74,9 +74,9 @@ impl Report {
         accounts: &ImportedAccounts,
     ) -> Result<(), ImportError> {
         let kind = match checked.agreement {
-            Some(Agreement::Rounded) => "rounding",
-            Some(Agreement::Breaks) => "break",
-            Some(Agreement::Agrees) | None => return Ok(()),
+            Some(BalanceMatch::Rounded) => "rounding",
+            Some(BalanceMatch::Breaks) => "break",
+            Some(BalanceMatch::Agrees) | None => return Ok(()),
         };
         let row = &checked.row;
         let printed = row.balance.unwrap_or_default();
@@ -102,7 +102,7 @@ impl Report {
             };
             writer.serialize(&cells).map_err(|error| write_error(path, &error))?;
         }
-        if kind == "break" && self.breaks.len() < BREAKS_NAMED_MAX {
+        if kind == "break" && self.breaks.len() < LISTED_BREAKS_MAX {
             self.breaks.push(difference);
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Parsed import rows: as they appear in the file, and as they are posted to the ledger.
 
 use crate::key::KEY_SEPARATOR;
-use crate::key::Key;
+use crate::key::RowKey;
 use crate::mapping::MinusMeaning;
 
 /// An indication of an amount's direction other than its own sign.
@@ -43,7 +43,7 @@ pub(crate) struct ImportRow {
     /// The user data stored with the transfer.
     pub(crate) user_data: (u128, u64, u32),
     /// The row's permanent key.
-    pub(crate) key: Key,
+    pub(crate) key: RowKey,
 }
 
 /// A row that is ready to be posted.
@@ -54,7 +54,7 @@ pub(crate) struct ResolvedRow {
     /// The one-based line on which the row starts in the file.
     pub(crate) line: u64,
     /// The row's permanent key.
-    pub(crate) key: Key,
+    pub(crate) key: RowKey,
     /// Whether this entry is the fee of its source row.
     pub(crate) is_fee: bool,
     /// The customer's account.
@@ -131,7 +131,7 @@ fn debit_effect(amount: i128, minus: MinusMeaning) -> i128 {
 
 /// The conventions of a file, known once it has been read completely.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Convention {
+pub(crate) struct FileConventions {
     /// The meaning of a minus on an amount marked as a debit.
     pub(crate) minus: MinusMeaning,
     /// The meaning of a minus in the fee column.
@@ -155,7 +155,7 @@ impl ImportRow {
 
     /// Expands the row into its entries: the row itself and its fee, which the printed balance already
     /// includes.
-    pub(crate) fn rows(self, convention: &Convention) -> impl Iterator<Item = ResolvedRow> {
+    pub(crate) fn rows(self, convention: &FileConventions) -> impl Iterator<Item = ResolvedRow> {
         let amount = self.signed_amount(convention.minus);
         let fee_amount = debit_effect(self.fee, convention.fee_minus);
         let row = ResolvedRow {
@@ -236,7 +236,7 @@ mod tests {
     #[test]
     fn fee_becomes_its_own_row_with_a_consistent_balance() {
         let entry = ImportRow { fee: 50, balance: Some(950), ..entry(2, Side::Signed, -1_000) };
-        let convention = Convention {
+        let convention = FileConventions {
             minus: MinusMeaning::Repeats,
             fee_minus: MinusMeaning::Repeats,
             fee_contra: Some(3),

@@ -6,12 +6,12 @@
 
 use crate::balance_check::CheckedRow;
 use crate::key::KEY_SEPARATOR;
-use crate::key::{Key, Padding};
+use crate::key::{Padding, RowKey};
 use std::collections::HashMap;
 use uuid::Uuid;
 
 /// Maximum number of a day's rows that can be matched again after a spreadsheet has made them identical.
-const EQUAL_MAX: u32 = 4;
+const IDENTICAL_ROWS_MAX: u32 = 4;
 
 /// A row's identity in the ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -35,7 +35,7 @@ impl RowId {
 /// was resaved. They are computed on demand, since most rows are found under their own id.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct AlternativeIds {
-    key: Key,
+    key: RowKey,
     is_fee: bool,
     /// The row's occurrence number among the day's rows with the same key, by normalised key and by the key
     /// as written in the file.
@@ -58,7 +58,7 @@ impl AlternativeIds {
                 .map(|occurrence| self.id(key, occurrence))
                 .collect::<Vec<u128>>()
         };
-        let limit = if self.distinguishes_equal_rows { EQUAL_MAX } else { 1 };
+        let limit = if self.distinguishes_equal_rows { IDENTICAL_ROWS_MAX } else { 1 };
         ids.extend(self.key.resaved_variants().iter().flat_map(|key| ids_for(key, limit)));
         let limit = if self.key.has_seconds() { limit } else { self.occurrence.min(limit) };
         ids.extend(self.key.seconds_variants().iter().flat_map(|key| ids_for(key, limit)));
@@ -68,7 +68,7 @@ impl AlternativeIds {
     /// Returns the alternative ids with this zero padding.
     pub(crate) fn padded_ids(&self, padding: &Padding) -> Vec<u128> {
         let keys = self.key.padded(padding);
-        let limit = self.occurrence.min(EQUAL_MAX);
+        let limit = self.occurrence.min(IDENTICAL_ROWS_MAX);
         let ids = |key: &String| {
             occurrences(self.occurrence, limit)
                 .map(|occurrence| self.id(key, occurrence))

@@ -1,17 +1,17 @@
 //! The two phases of an import with a mapping: checking the files, then posting their rows.
 
 use crate::balance_check::{BalanceChecker, CheckedRow};
-use crate::balance_rule::{BalanceRule, plain_form};
-use crate::check::{Checked, check};
+use crate::balance_rule::{BalanceRule, plain_amount_format};
+use crate::check::{FirstPassResult, check};
 use crate::checkpoint::CheckpointFile;
-use crate::days::Days;
+use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::posting::{BatchPoster, contra_id};
 use crate::progress::{ImportProgress, ProgressEvent};
-use crate::report::{ImportOutcome, LedgerTotals, Report};
+use crate::report::{DifferenceReport, ImportOutcome, LedgerTotals};
 use crate::row_ids::{IdAssigner, RowId};
-use crate::source::derived_account;
+use crate::source::derive_account_id;
 use crate::target::ImportTarget;
 use fen_book::{AccountId, EVENTS_MAX};
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ pub struct PostingOptions<'a> {
 pub struct CheckedImport {
     mapping: Mapping,
     rule: BalanceRule,
-    checked: Checked,
+    checked: FirstPassResult,
 }
 
 impl CheckedImport {
@@ -76,7 +76,7 @@ impl CheckedImport {
         checked.accounts.resolve_former_ids(ledger)?;
         if mapping.account.id != Some(AccountNaming::Number) {
             let namespace = mapping.namespace();
-            checked.accounts.resolve_leading_zeros(ledger, &|name| derived_account(namespace, name))?;
+            checked.accounts.resolve_leading_zeros(ledger, &|name| derive_account_id(namespace, name))?;
         }
         let imports = imports_directory(options.data_directory)?;
         let report_path = options
@@ -90,13 +90,13 @@ impl CheckedImport {
         let mut import = Import {
             posting,
             balance_checker: rule.checker(&mapping),
-            report: Report::new(report_path, plain_form(&mapping))?,
+            report: DifferenceReport::new(report_path, plain_amount_format(&mapping))?,
             names: IdAssigner::new(mapping.namespace(), mapping.distinguishes_equal_rows(), has_history),
             mark,
         };
         let overlapping = import.post(&mapping, &checked, progress)?;
 
-        let (accounts_agree, totals) = import.read_back(ledger, &mapping, &checked)?;
+        let (accounts_agree, totals) = import.reconcile_accounts(ledger, &mapping, &checked)?;
         let (breaks, report_path) = import.report.close()?;
         let posted = import.posting.posted().clone();
         Ok(ImportOutcome {
@@ -131,7 +131,7 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, ImportError
 struct Import<'a> {
     posting: BatchPoster<'a>,
     balance_checker: BalanceChecker,
-    report: Report,
+    report: DifferenceReport,
     names: IdAssigner,
     mark: CheckpointFile,
 }
@@ -141,11 +141,11 @@ impl Import<'_> {
     fn post(
         &mut self,
         mapping: &Mapping,
-        checked: &Checked,
+        checked: &FirstPassResult,
         progress: &ImportProgress,
     ) -> Result<u64, ImportError> {
         progress(ProgressEvent::Posting { rows: checked.rows });
-        let mut days = Days::new(&checked.spool, checked.convention)?;
+        let mut days = RowsByDay::new(&checked.spool, checked.convention)?;
         let mut last = None;
         loop {
             let day = days.next_day()?;
@@ -185,11 +185,11 @@ impl Import<'_> {
 
     /// Reads back every imported account. Returns how many have a balance equal to the sum of their rows, and
     /// the totals.
-    fn read_back(
+    fn reconcile_accounts(
         &self,
         ledger: &ImportTarget,
         mapping: &Mapping,
-        checked: &Checked,
+        checked: &FirstPassResult,
     ) -> Result<(u64, Vec<LedgerTotals>), ImportError> {
         let mut expected: BTreeMap<u128, Option<i128>> = BTreeMap::new();
         for (account, index) in checked.accounts.iter().zip(0_u32..) {
@@ -216,7 +216,12 @@ impl Import<'_> {
 }
 
 /// Returns a row's id in the ledger.
-fn id_in_ledger(checked_row: &CheckedRow, name: &RowId, mapping: &Mapping, checked: &Checked) -> u128 {
+fn id_in_ledger(
+    checked_row: &CheckedRow,
+    name: &RowId,
+    mapping: &Mapping,
+    checked: &FirstPassResult,
+) -> u128 {
     match mapping.records {
         ImportedKind::Transfers => name.id,
         ImportedKind::Accounts => checked.accounts.get(checked_row.row.account).id,

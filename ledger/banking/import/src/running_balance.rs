@@ -2,9 +2,9 @@
 //! well each balance agrees.
 //!
 //! The best order has the fewest breaks (differences beyond the source's own rounding), then the fewest
-//! rounding differences, and is then closest to the file's order. Up to [`EXACT_MAX`] rows, every order is
-//! evaluated. Above that, a greedy search picks the row whose printed balance is closest to the expected one,
-//! which gives the same order unless two rows fit equally well.
+//! rounding differences, and is then closest to the file's order. Up to [`EXACT_SEARCH_ROWS_MAX`] rows, every
+//! order is evaluated. Above that, a greedy search picks the row whose printed balance is closest to the
+//! expected one, which gives the same order unless two rows fit equally well.
 //!
 //! **Invariant.** The result depends only on the rows and the opening balance, so a repeated or resumed
 //! import finds the same order.
@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// Days with at most this many rows are solved exactly: 2^10 subsets x 10 x 10 steps, a fraction of a
 /// millisecond.
-const EXACT_MAX: usize = 10;
+const EXACT_SEARCH_ROWS_MAX: usize = 10;
 
 /// The fields of a row that the search needs, in minor units.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct PrintedRow {
 
 /// How a printed balance compares with the previous balance plus the row's amount.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) enum Agreement {
+pub(crate) enum BalanceMatch {
     /// They match exactly.
     Agrees,
     /// They differ by no more than the source's own rounding.
@@ -36,22 +36,22 @@ pub(crate) enum Agreement {
 }
 
 /// Classifies a difference relative to the source's rounding.
-pub(crate) fn agreement(difference: i128, rounding: i128) -> Agreement {
+pub(crate) fn classify_difference(difference: i128, rounding: i128) -> BalanceMatch {
     match difference.unsigned_abs() {
-        0 => Agreement::Agrees,
-        size if size <= rounding.unsigned_abs() => Agreement::Rounded,
-        _ => Agreement::Breaks,
+        0 => BalanceMatch::Agrees,
+        size if size <= rounding.unsigned_abs() => BalanceMatch::Rounded,
+        _ => BalanceMatch::Breaks,
     }
 }
 
 /// The number of breaks and rounding differences of an order. Lower is better, and breaks take precedence.
-type Cost = (u32, u32);
+type MismatchCounts = (u32, u32);
 
-fn cost(balance_before: i128, row: PrintedRow, rounding: i128) -> Cost {
-    match agreement(balance_before + row.amount - row.balance, rounding) {
-        Agreement::Agrees => (0, 0),
-        Agreement::Rounded => (0, 1),
-        Agreement::Breaks => (1, 0),
+fn cost(balance_before: i128, row: PrintedRow, rounding: i128) -> MismatchCounts {
+    match classify_difference(balance_before + row.amount - row.balance, rounding) {
+        BalanceMatch::Agrees => (0, 0),
+        BalanceMatch::Rounded => (0, 1),
+        BalanceMatch::Breaks => (1, 0),
     }
 }
 
@@ -60,7 +60,7 @@ pub(crate) fn running_order(balance_before: i128, rows: &[PrintedRow], rounding:
     if matches_in_file_order(balance_before, rows) {
         return (0..rows.len()).collect();
     }
-    if rows.len() <= EXACT_MAX {
+    if rows.len() <= EXACT_SEARCH_ROWS_MAX {
         optimal_order(balance_before, rows, rounding)
     } else {
         greedy_order(balance_before, rows)
@@ -85,9 +85,9 @@ fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> V
     // `best[set * (count + 1) + last]` is the cost of placing the rows of `set` after row `last`, where
     // `count` stands for no previous row.
     let width = count + 1;
-    let mut best: Vec<Cost> = vec![(0, 0); sets * width];
+    let mut best: Vec<MismatchCounts> = vec![(0, 0); sets * width];
     let balance_after = |last: usize| rows.get(last).map_or(balance_before, |row| row.balance);
-    let cost_via = |best: &[Cost], set: usize, last: usize, next: usize| {
+    let cost_via = |best: &[MismatchCounts], set: usize, last: usize, next: usize| {
         let step = cost(balance_after(last), rows[next], rounding);
         let rest = best[(set & !(1 << next)) * width + next];
         (step.0 + rest.0, step.1 + rest.1)
@@ -170,9 +170,9 @@ mod tests {
         // Row 1 first gives one rounding difference and then a match; row 0 first gives one break.
         let day = rows(&[(10, 109), (90, 99)]);
         assert_eq!(running_order(10, &day, 1), [1, 0]);
-        assert_eq!(agreement(1, 1), Agreement::Rounded);
-        assert_eq!(agreement(-2, 1), Agreement::Breaks);
-        assert_eq!(agreement(0, 0), Agreement::Agrees);
+        assert_eq!(classify_difference(1, 1), BalanceMatch::Rounded);
+        assert_eq!(classify_difference(-2, 1), BalanceMatch::Breaks);
+        assert_eq!(classify_difference(0, 0), BalanceMatch::Agrees);
     }
 
     #[test]
@@ -200,14 +200,14 @@ mod tests {
                 (0..5).map(|_| PrintedRow { amount: random(7) - 3, balance: random(9) }).collect();
             let order = running_order(2, &day, 1);
             let mut min_cost = (u32::MAX, u32::MAX);
-            try_all(&mut (0..5).collect(), 0, &mut |permutation| {
-                min_cost = min_cost.min(total(2, &day, permutation));
+            for_each_permutation(&mut (0..5).collect(), 0, &mut |permutation| {
+                min_cost = min_cost.min(total_cost(2, &day, permutation));
             });
-            assert_eq!(total(2, &day, &order), min_cost);
+            assert_eq!(total_cost(2, &day, &order), min_cost);
         }
     }
 
-    fn total(mut balance_before: i128, day: &[PrintedRow], order: &[usize]) -> Cost {
+    fn total_cost(mut balance_before: i128, day: &[PrintedRow], order: &[usize]) -> MismatchCounts {
         let mut sum = (0, 0);
         for index in order {
             let step = cost(balance_before, day[*index], 1);
@@ -217,13 +217,13 @@ mod tests {
         sum
     }
 
-    fn try_all(order: &mut Vec<usize>, from: usize, visit: &mut impl FnMut(&[usize])) {
+    fn for_each_permutation(order: &mut Vec<usize>, from: usize, visit: &mut impl FnMut(&[usize])) {
         if from == order.len() {
             return visit(order);
         }
         for index in from..order.len() {
             order.swap(from, index);
-            try_all(order, from + 1, visit);
+            for_each_permutation(order, from + 1, visit);
             order.swap(from, index);
         }
     }

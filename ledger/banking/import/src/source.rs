@@ -5,7 +5,7 @@
 
 use crate::accounts::ImportedAccounts;
 use crate::column_names::{currency_column, is_pending};
-use crate::columns::{AmountColumns, ColumnIndexes, Value, Values};
+use crate::columns::{AcceptedValues, AmountColumns, CellValue, ColumnIndexes};
 use crate::date::{date_text, read_date};
 use crate::error::ImportError;
 use crate::key::KEY_SEPARATOR;
@@ -69,9 +69,9 @@ struct RowParser<'m> {
     namespace: Uuid,
     column_indices: ColumnIndexes,
     columns: Vec<String>,
-    credit: Values,
-    debit: Values,
-    ledgers: Vec<(Values, u32)>,
+    credit: AcceptedValues,
+    debit: AcceptedValues,
+    ledgers: Vec<(AcceptedValues, u32)>,
     /// The latest date that a row may have.
     last_day: u32,
     /// The index of a currency column that the mapping does not use, and the currency that the mapping
@@ -93,7 +93,7 @@ impl<'m> SourceFile<'m> {
             ImportError::unreachable(format!("{}: cannot be opened: {error}", path.display()))
                 .help("check the path and the file's permissions")
         })?;
-        let table = Table::open(wrap_reader(file), &table_form(mapping)).map_err(|error| {
+        let table = Table::open(wrap_reader(file), &table_config(mapping)).map_err(|error| {
             ImportError::rejected(format!("{}: {}", path.display(), error_message(&error)))
         })?;
         if mapping.file.header && table.header().is_empty() {
@@ -111,15 +111,15 @@ impl<'m> SourceFile<'m> {
         let today = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() / 86_400);
         let parser = RowParser {
             mapping,
-            form: amount_form(mapping, signs),
-            key: key_form(mapping, signs, &column_indices),
+            form: amount_format(mapping, signs),
+            key: key_format(mapping, signs, &column_indices),
             namespace: mapping.namespace(),
             column_indices,
             columns: table.header().to_vec(),
-            credit: Values::new(sign.map_or(&none, |sign| &sign.credit)),
-            debit: Values::new(sign.map_or(&none, |sign| &sign.debit)),
+            credit: AcceptedValues::new(sign.map_or(&none, |sign| &sign.credit)),
+            debit: AcceptedValues::new(sign.map_or(&none, |sign| &sign.debit)),
             ledgers: ledgers
-                .map(|(name, number)| (Values::new(std::slice::from_ref(name)), *number))
+                .map(|(name, number)| (AcceptedValues::new(std::slice::from_ref(name)), *number))
                 .collect(),
             last_day: u32::try_from(today + DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
             currency: currency_column(table.header()).zip(specified),
@@ -333,7 +333,7 @@ impl RowParser<'_> {
             return Ok(self.mapping.ledger.number.unwrap_or_default());
         };
         let cell = row.cell(index);
-        let value = Value::of(cell, self.ledgers.iter().map(|(values, _)| values));
+        let value = CellValue::of(cell, self.ledgers.iter().map(|(values, _)| values));
         let found = self.ledgers.iter().find(|(values, _)| values.contains(&value));
         found
             .map(|(_, number)| *number)
@@ -364,7 +364,7 @@ impl RowParser<'_> {
                 ))
             }
             (None | Some(AccountNaming::Derived), _) => {
-                let derived = |name: &str| derived_account(self.namespace, name);
+                let derived = |name: &str| derive_account_id(self.namespace, name);
                 // An IBAN maps to the same account in payment files and everywhere else.
                 let iban = lenient_iban(name);
                 let current_id = iban.unwrap_or_else(|| derived(&tidy(name)));
@@ -411,7 +411,7 @@ impl RowParser<'_> {
             Some(AmountColumns::BySign(column, sign)) => {
                 let amount = self.parse_amount(row, *column, form)?;
                 let cell = row.cell(*sign);
-                let value = Value::of(cell, [&self.credit, &self.debit].into_iter());
+                let value = CellValue::of(cell, [&self.credit, &self.debit].into_iter());
                 match (self.credit.contains(&value), self.debit.contains(&value)) {
                     (true, _) => Ok((amount, Side::Credit)),
                     (false, true) => Ok((amount, Side::Debit)),
@@ -478,11 +478,11 @@ fn iban_spellings(name: &str) -> [String; 2] {
 }
 
 /// Derives the id of an account that the mapping identifies by arbitrary text.
-pub(crate) fn derived_account(namespace: Uuid, name: &str) -> u128 {
+pub(crate) fn derive_account_id(namespace: Uuid, name: &str) -> u128 {
     Uuid::new_v5(&namespace, format!("account{KEY_SEPARATOR}{name}").as_bytes()).as_u128()
 }
 
-fn table_form(mapping: &Mapping) -> TableConfig {
+fn table_config(mapping: &Mapping) -> TableConfig {
     let byte = |character: char| u8::try_from(character).ok();
     TableConfig {
         encoding: mapping.file.encoding(),
@@ -496,19 +496,19 @@ fn table_form(mapping: &Mapping) -> TableConfig {
     }
 }
 
-fn key_form(mapping: &Mapping, signs: Option<Separators>, column_indices: &ColumnIndexes) -> KeyFormat {
+fn key_format(mapping: &Mapping, signs: Option<Separators>, column_indices: &ColumnIndexes) -> KeyFormat {
     let amounts = column_indices.amount.iter().flat_map(AmountColumns::columns);
     KeyFormat {
         columns: column_indices.key.clone(),
         date: (column_indices.date, mapping.date.format.clone()),
         amounts: amounts.chain(column_indices.balance).chain(column_indices.fee).collect(),
-        input_format: amount_form(mapping, signs),
-        output_format: amount_form(mapping, None),
+        input_format: amount_format(mapping, signs),
+        output_format: amount_format(mapping, None),
     }
 }
 
 /// Returns the number format of the mapping's amounts. `signs` are the separators detected in the file.
-pub(crate) fn amount_form(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
+pub(crate) fn amount_format(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
     let Some(amount) = &mapping.amount else { return AmountFormat::of(0) };
     let decimal = specified_decimal(mapping).or(signs.map(|signs| signs.decimal));
     let detected = signs.map(|signs| signs.thousands).filter(|_| specified_decimal(mapping).is_none());

@@ -3,11 +3,11 @@
 //! Rows are collected into runs. Each run is sorted and, if there are several, written to a file next to the
 //! ledger; the runs are then merged. The rows can be iterated repeatedly and cannot change in between.
 //!
-//! **Limits.** Memory holds [`RUN_ROWS`] rows plus the rows of one day. A run file takes about 150 bytes per
-//! row.
+//! **Limits.** Memory holds [`ROWS_PER_RUN`] rows plus the rows of one day. A run file takes about 150 bytes
+//! per row.
 
 use crate::error::ImportError;
-use crate::key::Key;
+use crate::key::RowKey;
 use crate::row::{ImportRow, Side};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -17,10 +17,10 @@ use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
 /// The number of rows per run, about 40 MB.
-const RUN_ROWS: usize = 1 << 17;
+const ROWS_PER_RUN: usize = 1 << 17;
 
 /// The size of an entry's fixed fields in a run file, before its key.
-const HEAD_BYTES: usize = 16 * 7 + 12;
+const FIXED_FIELDS_BYTES: usize = 16 * 7 + 12;
 
 /// An external sorter of import rows. See the module documentation.
 pub(crate) struct Spool {
@@ -35,7 +35,7 @@ impl Spool {
     /// Creates an empty spool that writes any temporary files to the given directory.
     pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
         let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
-        Self { run: Vec::new(), run_rows: RUN_ROWS, parent_dir, directory: None, files: Vec::new() }
+        Self { run: Vec::new(), run_rows: ROWS_PER_RUN, parent_dir, directory: None, files: Vec::new() }
     }
 
     /// Adds a row.
@@ -44,7 +44,7 @@ impl Spool {
         if self.run.len() < self.run_rows {
             return Ok(());
         }
-        self.write_run().map_err(|error| self.failure(&error))
+        self.write_run().map_err(|error| self.temporary_file_error(&error))
     }
 
     /// Finishes the input and sorts the last run.
@@ -53,10 +53,10 @@ impl Spool {
         if self.files.is_empty() {
             return Ok(());
         }
-        self.write_run().map_err(|error| self.failure(&error))
+        self.write_run().map_err(|error| self.temporary_file_error(&error))
     }
 
-    fn failure(&self, error: &io::Error) -> ImportError {
+    fn temporary_file_error(&self, error: &io::Error) -> ImportError {
         ImportError::unreachable(format!(
             "{}: cannot write temporary files to sort the rows: {error}",
             self.parent_dir.display()
@@ -85,7 +85,7 @@ impl Spool {
         let mut rows =
             SpooledRows { memory: self.run.iter(), runs: Vec::new(), next: BinaryHeap::new(), spool: self };
         for path in &self.files {
-            let file = File::open(path).map_err(|error| self.failure(&error))?;
+            let file = File::open(path).map_err(|error| self.temporary_file_error(&error))?;
             rows.runs.push(BufReader::with_capacity(1 << 16, file));
         }
         for run in 0..rows.runs.len() {
@@ -146,7 +146,7 @@ impl SpooledRows<'_> {
     }
 
     fn refill(&mut self, run: usize) -> Result<(), ImportError> {
-        let entry = read(&mut self.runs[run]).map_err(|error| self.spool.failure(&error))?;
+        let entry = read(&mut self.runs[run]).map_err(|error| self.spool.temporary_file_error(&error))?;
         self.next.extend(entry.map(|entry| Reverse(RunHead { entry, run })));
         Ok(())
     }
@@ -159,9 +159,9 @@ fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
         Side::Debit => 2,
     };
     let size = |text: &str| u32::try_from(text.len()).map_err(io::Error::other);
-    let Key { text, raw: written, alternatives: others } = &entry.key;
+    let RowKey { text, raw: written, alternatives: others } = &entry.key;
     let written = written.as_deref().unwrap_or_default();
-    let mut head = Vec::with_capacity(HEAD_BYTES);
+    let mut head = Vec::with_capacity(FIXED_FIELDS_BYTES);
     head.extend(entry.number.to_le_bytes());
     head.extend(entry.line.to_le_bytes());
     head.extend(entry.section.to_le_bytes());
@@ -179,7 +179,7 @@ fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
     head.extend(size(text)?.to_le_bytes());
     head.extend(size(written)?.to_le_bytes());
     head.extend(size(others)?.to_le_bytes());
-    debug_assert_eq!(head.len(), HEAD_BYTES);
+    debug_assert_eq!(head.len(), FIXED_FIELDS_BYTES);
     file.write_all(&head)?;
     file.write_all(text.as_bytes())?;
     file.write_all(written.as_bytes())?;
@@ -187,7 +187,7 @@ fn write(file: &mut impl Write, entry: &ImportRow) -> io::Result<()> {
 }
 
 fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
-    let mut head = [0; HEAD_BYTES];
+    let mut head = [0; FIXED_FIELDS_BYTES];
     if file.read(&mut head[..1])? == 0 {
         return Ok(None);
     }
@@ -233,7 +233,7 @@ fn read(file: &mut impl Read) -> io::Result<Option<ImportRow>> {
         amount,
         fee,
         user_data,
-        key: Key { text, raw: written, alternatives: others },
+        key: RowKey { text, raw: written, alternatives: others },
         ..entry
     }))
 }
@@ -268,7 +268,7 @@ mod tests {
             contra: 2,
             code: 9,
             user_data: (u128::MAX, 5, 6),
-            key: Key {
+            key: RowKey {
                 text: format!("Größe {number}").into(),
                 raw: number.is_multiple_of(3).then(|| format!("{number}").into()),
                 alternatives: "x".repeat(usize::try_from(number % 4).unwrap()).into(),

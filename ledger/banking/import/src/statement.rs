@@ -3,7 +3,7 @@
 
 use crate::balance_rule::BalanceRule;
 use crate::check::check;
-use crate::days::Days;
+use crate::days::RowsByDay;
 use crate::error::ImportError;
 use crate::key::KEY_SEPARATOR;
 use crate::mapping::{Mapping, read_mapping};
@@ -30,7 +30,7 @@ pub fn statements(
     };
     let mut statements: Vec<BankStatement> = checked.accounts.iter().map(empty_statement).collect();
     let (mut days, mut balance_checker) =
-        (Days::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
+        (RowsByDay::new(&checked.spool, checked.convention)?, rule.checker(&mapping));
     loop {
         let day = days.next_day()?;
         if day.is_empty() {

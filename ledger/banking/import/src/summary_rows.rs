@@ -14,7 +14,7 @@ use fen_tabular::is_total_label;
 const CANDIDATES_MAX: usize = 10_000;
 
 /// Maximum length of a total's label.
-const TOTAL_BYTES_MAX: usize = 12;
+const TOTAL_LABEL_BYTES_MAX: usize = 12;
 
 /// The kind of a summary row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -122,7 +122,7 @@ pub(crate) fn summary_kind(cell: &str) -> Option<SummaryKind> {
     if is_in(&CLOSING_LABELS) {
         return Some(SummaryKind::Closing);
     }
-    (cell.len() <= TOTAL_BYTES_MAX && is_total_label(cell)).then_some(SummaryKind::Total)
+    (cell.len() <= TOTAL_LABEL_BYTES_MAX && is_total_label(cell)).then_some(SummaryKind::Total)
 }
 
 /// The totals of a file's rows, and the candidate summary rows.

@@ -15,7 +15,7 @@ use fen_json::responses::Date;
 use fen_terms::Day;
 
 /// Runs a query that has exactly one result.
-fn single<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result<Q::Output, ConnectionError> {
+fn run_single_report<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result<Q::Output, ConnectionError> {
     let result = books.run_report(query)?.pop().flatten();
     result.ok_or_else(|| ConnectionError::Unreachable("the ledger returned an empty report".to_owned()))
 }
@@ -25,7 +25,7 @@ fn single<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result<Q::Output,
 /// # Errors
 /// Same as [`Connection::read`].
 pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkList, ConnectionError> {
-    single(books, report_query::OverdueLoans(query))
+    run_single_report(books, report_query::OverdueLoans(query))
 }
 
 /// Returns a page of the loans with an instalment due in the next days.
@@ -33,7 +33,7 @@ pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkLis
 /// # Errors
 /// Same as [`Connection::read`].
 pub fn dues(books: &dyn Connection, query: DuesQuery) -> Result<WorkList, ConnectionError> {
-    single(books, report_query::Dues(query))
+    run_single_report(books, report_query::Dues(query))
 }
 
 /// Returns the case of a loan, if the loan exists.
@@ -68,7 +68,7 @@ fn require_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(),
 /// Same as [`Connection::read`]. A date that is not a closed month-end is rejected.
 pub fn quality(books: &dyn Connection, query: PortfolioQuery) -> Result<PortfolioQuality, ConnectionError> {
     let as_of = require_month_end(&query)?;
-    let report = single(books, report_query::Quality(query))?;
+    let report = run_single_report(books, report_query::Quality(query))?;
     require_closed(as_of, report.business_date).map(|()| report)
 }
 
@@ -78,7 +78,7 @@ pub fn quality(books: &dyn Connection, query: PortfolioQuery) -> Result<Portfoli
 /// Same as [`quality`].
 pub fn roll_rates(books: &dyn Connection, query: PortfolioQuery) -> Result<RollRates, ConnectionError> {
     let as_of = require_month_end(&query)?;
-    let report = single(books, report_query::Rolls(query))?;
+    let report = run_single_report(books, report_query::Rolls(query))?;
     require_closed(as_of, report.business_date).map(|()| report)
 }
 
@@ -91,7 +91,7 @@ pub fn vintage_curves(
     query: PortfolioQuery,
 ) -> Result<VintageCurves, ConnectionError> {
     let as_of = require_month_end(&query)?;
-    let report = single(books, report_query::Vintages(query))?;
+    let report = run_single_report(books, report_query::Vintages(query))?;
     require_closed(as_of, report.business_date).map(|()| report)
 }
 
@@ -100,7 +100,7 @@ pub fn customer_of(case: &CollectionCase) -> u64 {
     crate::customer::of(case.account_id.0)
 }
 
-fn order(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
+fn collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
     AgreementOrder {
         account_id: AccountId::new(case.account_id.0),
         effective_on: BusinessDate::default(),
@@ -127,7 +127,7 @@ pub fn assign(
     };
     let act =
         CollectionAction::Assign { officer: label("officer", officer)?, branch: label("branch", branch)? };
-    execute_agreement_command(books, order(case, act))
+    execute_agreement_command(books, collection_command(case, act))
 }
 
 /// Records a promise to pay `minor` units by a day.
@@ -142,7 +142,7 @@ pub fn promise(
     due_on: Day,
 ) -> Result<CommandOutcome, OrderError> {
     let act = CollectionAction::Promise { id, amount: Amount::new(minor), due_on };
-    execute_agreement_command(books, order(case, act))
+    execute_agreement_command(books, collection_command(case, act))
 }
 
 /// Records a reminder for each loan, and returns the outcomes in order.
@@ -152,7 +152,7 @@ pub fn promise(
 pub fn remind(books: &dyn Connection, cases: &[CollectionCase]) -> Result<Vec<CommandOutcome>, OrderError> {
     let mut outcomes = Vec::with_capacity(cases.len());
     for chunk in cases.chunks(AGREEMENT_ORDERS_MAX) {
-        let orders = chunk.iter().map(|case| order(case, CollectionAction::Remind)).collect();
+        let orders = chunk.iter().map(|case| collection_command(case, CollectionAction::Remind)).collect();
         let results = books.execute_agreement_command(&AgreementCommand::Orders(orders))?;
         outcomes.extend(results.iter().map(CommandOutcome::from));
     }

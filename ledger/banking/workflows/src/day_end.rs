@@ -70,7 +70,7 @@ pub fn close_days<S, F: From<ConnectionError>>(
     loop {
         // Stop before a day on which a file is due, so that the day starts with that file.
         let until = next_due_on.map_or(through, |day| BusinessDate::new(day.get() - 1).min(through));
-        let mut chunk = chunk(connection, until)?;
+        let mut chunk = run_day_end_chunk(connection, until)?;
         // If a response was lost, the retry finds the day already closed.
         if was_open && chunk.outcome.status == LoanStatus::DayAlreadyClosed {
             chunk.outcome.status = LoanStatus::Created;
@@ -90,7 +90,10 @@ pub fn close_days<S, F: From<ConnectionError>>(
 }
 
 /// Executes one chunk of day-end processing.
-fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndReply, ConnectionError> {
+fn run_day_end_chunk(
+    connection: &dyn Connection,
+    through: BusinessDate,
+) -> Result<DayEndReply, ConnectionError> {
     match connection.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })? {
         LoanReply::DayEnd(reply) => Ok(reply),
         LoanReply::Product(outcome) => {

@@ -6,7 +6,7 @@ use fen_book::Transfer;
 use uuid::{Uuid, Version};
 
 /// The descriptions of payments with other banks, by transfer code.
-const PAYMENTS: [(u16, &str); 6] = [
+const INTERBANK_DESCRIPTIONS: [(u16, &str); 6] = [
     (9_730, "payment to another bank"),
     (9_731, "payment from another bank"),
     (9_732, "return to another bank"),
@@ -14,7 +14,7 @@ const PAYMENTS: [(u16, &str); 6] = [
     (9_734, "late debit of a payment to another bank"),
     (9_735, "payment from another bank"),
 ];
-const CARD_PAYMENTS: [(u16, &str); 2] = [(9_702, "card payment"), (9_703, "card refund")];
+const CARD_DESCRIPTIONS: [(u16, &str); 2] = [(9_702, "card payment"), (9_703, "card refund")];
 
 fn describe(table: &[(u16, &'static str)], transfer: &Transfer) -> Option<&'static str> {
     table.iter().find(|(code, _)| *code == transfer.code.get()).map(|(_, name)| *name)
@@ -23,7 +23,9 @@ fn describe(table: &[(u16, &'static str)], transfer: &Transfer) -> Option<&'stat
 /// Returns the description of a payment with another bank, and its id. A return has the id of the returned payment.
 pub fn interbank_payment(transfer: &Transfer) -> Option<(&'static str, Uuid)> {
     let id = Uuid::from_u128(transfer.user_data_128);
-    describe(&PAYMENTS, transfer).filter(|_| id.get_version() == Some(Version::Random)).map(|name| (name, id))
+    describe(&INTERBANK_DESCRIPTIONS, transfer)
+        .filter(|_| id.get_version() == Some(Version::Random))
+        .map(|name| (name, id))
 }
 
 /// Returns the description of a card payment or refund.
@@ -31,5 +33,5 @@ pub fn card_payment(transfer: &Transfer) -> Option<&'static str> {
     let settlement = u128::from(u64::MAX) << 64 | u128::from(transfer.ledger.get()) << 12 | 0x1fc;
     let is_card =
         [transfer.debit_account_id, transfer.credit_account_id].iter().any(|id| id.get() == settlement);
-    describe(&CARD_PAYMENTS, transfer).filter(|_| is_card)
+    describe(&CARD_DESCRIPTIONS, transfer).filter(|_| is_card)
 }

@@ -68,7 +68,7 @@ fn invalid_response(error: &dyn core::fmt::Display) -> InterestError {
 }
 
 /// Returns the account's balance from its holder's point of view.
-fn net(balances: &Balances) -> i128 {
+fn net_credit_balance(balances: &Balances) -> i128 {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(balances.credits_posted).saturating_sub(signed(balances.debits_posted))
 }
@@ -241,13 +241,13 @@ fn movements(
             return Err(InterestError::Terms(format!("cannot read the complete history: {error}")));
         }
         let mut balance = carried_balance.unwrap_or_else(|| {
-            let opening_balance = page.opening.as_ref().map_or(0, net);
+            let opening_balance = page.opening.as_ref().map_or(0, net_credit_balance);
             by_day.insert(opened_on, opening_balance);
             opening_balance
         });
         for line in &page.lines {
-            let amount = net(&line.balances).saturating_sub(balance);
-            balance = net(&line.balances);
+            let amount = net_credit_balance(&line.balances).saturating_sub(balance);
+            balance = net_credit_balance(&line.balances);
             let booked_on = Day::from_number(line.booked_on.get()).unwrap_or(opened_on);
             if is_interest_related(line.transfer.id, line) && booked_on > opened_on {
                 if line.transfer.code.get() == INTEREST_CODE {

@@ -18,15 +18,15 @@ pub fn spell_amount(language: Language, ledger: u32, minor: u128) -> String {
     match language {
         Language::English => {
             let fraction = if decimals == 0 { String::new() } else { format!(" and {fraction}/{unit}") };
-            format!("{}{fraction} {}", english(units), currency(ledger))
+            format!("{}{fraction} {}", spell_english_number(units), currency(ledger))
         }
         Language::Chinese => chinese_money(ledger, decimals, units, fraction),
     }
 }
 
 /// Spells out a number in English: `one thousand two hundred and five`.
-fn english(number: u128) -> String {
-    const SMALL: [&str; 20] = [
+fn spell_english_number(number: u128) -> String {
+    const BELOW_TWENTY: [&str; 20] = [
         "zero",
         "one",
         "two",
@@ -50,7 +50,7 @@ fn english(number: u128) -> String {
     ];
     const TENS: [&str; 10] =
         ["", "", "twenty", "thirty", "forty", "fifty", "sixty", "seventy", "eighty", "ninety"];
-    const LARGE: [(u128, &str); 5] = [
+    const SCALE_WORDS: [(u128, &str); 5] = [
         (1_000_000_000_000, "trillion"),
         (1_000_000_000, "billion"),
         (1_000_000, "million"),
@@ -61,16 +61,16 @@ fn english(number: u128) -> String {
         usize::try_from(index).ok().and_then(|index| table.get(index)).copied().unwrap_or_default()
     };
     if number < 20 {
-        return word(&SMALL, number).to_owned();
+        return word(&BELOW_TWENTY, number).to_owned();
     }
     if number < 100 {
         let (tens, ones) = (word(&TENS, number / 10), number % 10);
-        return if ones == 0 { tens.to_owned() } else { format!("{tens}-{}", word(&SMALL, ones)) };
+        return if ones == 0 { tens.to_owned() } else { format!("{tens}-{}", word(&BELOW_TWENTY, ones)) };
     }
-    let (size, name) = LARGE.into_iter().find(|(size, _)| number >= *size).unwrap_or((100, "hundred"));
+    let (size, name) = SCALE_WORDS.into_iter().find(|(size, _)| number >= *size).unwrap_or((100, "hundred"));
     let rest = number % size;
-    let rest = if rest == 0 { String::new() } else { format!(" {}", english(rest)) };
-    format!("{} {name}{rest}", english(number / size))
+    let rest = if rest == 0 { String::new() } else { format!(" {}", spell_english_number(rest)) };
+    format!("{} {name}{rest}", spell_english_number(number / size))
 }
 
 /// Spells out an amount in the financial numerals used on cheques: `人民币壹仟贰佰元伍角整`.

@@ -69,7 +69,7 @@ impl PaymentOrder {
 }
 
 /// Builds the transfer that resolves a reservation, and returns it with its id.
-fn resolve(reservation: u128, label: &str, flags: TransferFlags, minor: u128) -> (u128, Transfer) {
+fn resolving_transfer(reservation: u128, label: &str, flags: TransferFlags, minor: u128) -> (u128, Transfer) {
     let id = FileIds::derived(reservation, label);
     let (pending_id, amount) = (TransferId::new(reservation), Amount::new(minor));
     (id, Transfer { id: TransferId::new(id), pending_id, amount, flags, ..Transfer::default() })
@@ -77,7 +77,7 @@ fn resolve(reservation: u128, label: &str, flags: TransferFlags, minor: u128) ->
 
 /// Builds the transfer, with its id, that posts `minor` units of a reservation and releases the rest.
 pub fn post(reservation: u128, minor: u128) -> (u128, Transfer) {
-    resolve(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
+    resolving_transfer(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
 }
 
 /// Returns the payment that [`post`] made from a reservation, if any.
@@ -90,7 +90,7 @@ pub fn posted(books: &dyn Connection, reservation: u128) -> Result<Option<Transf
 
 /// Builds the transfer, with its id, that voids a reservation.
 pub fn release(reservation: u128) -> (u128, Transfer) {
-    resolve(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
+    resolving_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
 
 /// Idempotently reverses the operation that a payment belongs to: all legs of an exchange or a voucher, both the share and
@@ -136,7 +136,9 @@ fn try_reverse(
     if let Some(reason) = irreversible_reason(payment) {
         return Err(ConnectionError::invalid(reason).into());
     }
-    if let Some(legs) = exchange::reversal_chain(books, payment, rejected_attempts).map_err(books_error)? {
+    if let Some(legs) =
+        exchange::reversal_chain(books, payment, rejected_attempts).map_err(to_connection_error)?
+    {
         return Ok((legs.first().map_or(0, |leg| leg.id.get()), pay(books, &legs)?));
     }
     let id = further_reversal_id(payment.id, rejected_attempts);
@@ -192,7 +194,7 @@ fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
     })
 }
 
-fn books_error(error: AccountingError) -> ConnectionError {
+fn to_connection_error(error: AccountingError) -> ConnectionError {
     match error {
         AccountingError::Books(error) => error,
         AccountingError::Rejected { .. } | AccountingError::Corrupt(_) => {

@@ -4,8 +4,9 @@ use fen_book::AccountId;
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 
-/// Nodes of an earlier release have no takings loans, and reject the query.
-fn or_none(
+/// Returns the loans found. A rejected query counts as no loans: nodes of an earlier release have no takings
+/// loans and reject it.
+fn empty_if_unsupported(
     found: Result<Vec<Option<TakingsLoanResponse>>, ConnectionError>,
 ) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {
     match found {
@@ -19,7 +20,7 @@ fn or_none(
 /// # Errors
 /// Returns an error if the ledger is unavailable.
 pub fn find(connection: &dyn Connection, loan: u128) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
-    Ok(or_none(connection.run_report(report_query::TakingsLoans(vec![loan])))?.pop())
+    Ok(empty_if_unsupported(connection.run_report(report_query::TakingsLoans(vec![loan])))?.pop())
 }
 
 /// Returns the takings loans of accounts, each account's oldest first.
@@ -32,7 +33,9 @@ pub fn of_accounts(
 ) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {
     let mut loans = Vec::new();
     for account in accounts {
-        loans.extend(or_none(connection.run_report(report_query::AccountTakingsLoans(*account)))?);
+        loans.extend(empty_if_unsupported(
+            connection.run_report(report_query::AccountTakingsLoans(*account)),
+        )?);
     }
     Ok(loans)
 }

@@ -197,9 +197,9 @@ mod tests {
     use fen_ledger::{Ledger, Timestamp};
 
     /// A customer file that accepts every text and keeps none.
-    struct Forgetful;
+    struct DiscardingCustomerFile;
 
-    impl CustomerFile for Forgetful {
+    impl CustomerFile for DiscardingCustomerFile {
         fn execute(&self, _request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
             Ok(CustomerReply::Done { missing: Vec::new() })
         }
@@ -240,7 +240,7 @@ mod tests {
             });
             Voucher { id, ledger: 156, lines: lines.to_vec(), narrative: "Bonus".to_owned() }
         };
-        let status = |voucher: &Voucher| post(books, Some(&Forgetful), voucher).unwrap().status;
+        let status = |voucher: &Voucher| post(books, Some(&DiscardingCustomerFile), voucher).unwrap().status;
         let (debit, credit) = (PostingSide::Debit, PostingSide::Credit);
 
         let unfunded = voucher(70, [(1, debit, 70), (2, debit, 30), (3, credit, 100)]);

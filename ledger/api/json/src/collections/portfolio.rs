@@ -3,7 +3,7 @@
 //! Each report is a list of rows of sums. The rows of shards are added, and the percentages are calculated
 //! from the result. A month-end is reported only once every shard has closed it.
 
-use super::lists::earlier;
+use super::lists::earlier_date;
 use super::queries::PortfolioQuery;
 use crate::responses::{Date, Minor, responses};
 use fen_book::Book;
@@ -113,7 +113,7 @@ fn percent(part: i128, total: i128) -> Option<String> {
     Some(format!("{sign}{}.{:02}", hundredths / 100, hundredths % 100))
 }
 
-fn add(sum: &mut Minor, amount: Minor) {
+fn add_saturating(sum: &mut Minor, amount: Minor) {
     sum.0 = sum.0.saturating_add(amount.0);
 }
 
@@ -175,13 +175,13 @@ impl QualityRow {
     fn include(&mut self, other: &Self) {
         self.loans = self.loans.saturating_add(other.loans);
         for (sum, amount) in self.ageing.iter_mut().zip(&other.ageing) {
-            add(sum, *amount);
+            add_saturating(sum, *amount);
         }
-        add(&mut self.restructured, other.restructured);
-        add(&mut self.due, other.due);
-        add(&mut self.collected, other.collected);
-        add(&mut self.disbursed, other.disbursed);
-        add(&mut self.written_off, other.written_off);
+        add_saturating(&mut self.restructured, other.restructured);
+        add_saturating(&mut self.due, other.due);
+        add_saturating(&mut self.collected, other.collected);
+        add_saturating(&mut self.disbursed, other.disbursed);
+        add_saturating(&mut self.written_off, other.written_off);
     }
 
     fn with_ratios(mut self) -> Self {
@@ -203,7 +203,7 @@ impl PortfolioQuality {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::sum(earlier(self.business_date, other.business_date), self.rows)
+        Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
     fn sum(business_date: Option<Date>, rows: Vec<QualityRow>) -> Self {
@@ -240,7 +240,7 @@ impl RollRates {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::sum(earlier(self.business_date, other.business_date), self.rows)
+        Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
     fn sum(business_date: Option<Date>, rows: Vec<RollRow>) -> Self {
@@ -250,7 +250,7 @@ impl RollRates {
             let bucket = buckets.entry((group_key(row.ledger, &row.group, row.month_end), index(&row.from)));
             let transition = bucket.or_default().entry(index(&row.to)).and_modify(|sum| {
                 sum.loans = sum.loans.saturating_add(row.loans);
-                add(&mut sum.principal, row.principal);
+                add_saturating(&mut sum.principal, row.principal);
             });
             transition.or_insert(row);
         }
@@ -296,11 +296,11 @@ impl VintagePoint {
 
     fn include(&mut self, other: &Self) {
         self.loans = self.loans.saturating_add(other.loans);
-        add(&mut self.disbursed, other.disbursed);
-        add(&mut self.principal, other.principal);
-        add(&mut self.par_30, other.par_30);
-        add(&mut self.par_90, other.par_90);
-        add(&mut self.written_off, other.written_off);
+        add_saturating(&mut self.disbursed, other.disbursed);
+        add_saturating(&mut self.principal, other.principal);
+        add_saturating(&mut self.par_30, other.par_30);
+        add_saturating(&mut self.par_90, other.par_90);
+        add_saturating(&mut self.written_off, other.written_off);
     }
 
     fn is_empty(&self) -> bool {
@@ -337,7 +337,7 @@ impl VintageCurves {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::sum(earlier(self.business_date, other.business_date), self.rows)
+        Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
     fn sum(business_date: Option<Date>, rows: Vec<VintagePoint>) -> Self {

@@ -17,11 +17,15 @@ pub const DUE_DAYS_MAX: u32 = 366;
 /// The maximum number of earlier month-ends in a report.
 pub const MONTHS_MAX: u32 = 600;
 
-const PRODUCTS: QueryParameter = QueryParameter::new("product_ids", "text", "Products, separated by commas");
-const OFFICER: QueryParameter = QueryParameter::new("officer", "text", "A loan officer; empty for none");
-const BRANCH: QueryParameter = QueryParameter::new("branch", "text", "A branch; empty for none");
-const LIMIT: QueryParameter = QueryParameter::new("limit", "u16:1..500", "Loans per page; defaults to 50");
-const AFTER: QueryParameter = QueryParameter::new("after", "text", "The `next` cursor of the previous page");
+const PRODUCTS_PARAMETER: QueryParameter =
+    QueryParameter::new("product_ids", "text", "Products, separated by commas");
+const OFFICER_PARAMETER: QueryParameter =
+    QueryParameter::new("officer", "text", "A loan officer; empty for none");
+const BRANCH_PARAMETER: QueryParameter = QueryParameter::new("branch", "text", "A branch; empty for none");
+const LIMIT_PARAMETER: QueryParameter =
+    QueryParameter::new("limit", "u16:1..500", "Loans per page; defaults to 50");
+const CURSOR_PARAMETER: QueryParameter =
+    QueryParameter::new("after", "text", "The `next` cursor of the previous page");
 
 /// A request for one page of the overdue loans.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -111,7 +115,7 @@ fn cursor(json: &Json, path: &Path) -> Result<ListCursor, FieldError> {
     text(json, path)?.parse().map_err(|reason: String| path.error(reason))
 }
 
-fn work_order(json: &Json, path: &Path) -> Result<WorkOrder, FieldError> {
+fn parse_sort_order(json: &Json, path: &Path) -> Result<WorkOrder, FieldError> {
     let name = text(json, path)?;
     WorkOrder::ALL
         .into_iter()
@@ -153,15 +157,15 @@ fn json_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> Strin
 
 impl ReportRequest for WorkListQuery {
     const FORM: ReportParameters = ReportParameters::Query(&[
-        PRODUCTS,
-        OFFICER,
-        BRANCH,
+        PRODUCTS_PARAMETER,
+        OFFICER_PARAMETER,
+        BRANCH_PARAMETER,
         QueryParameter::new("days_min", "u32", "The minimum days past due"),
         QueryParameter::new("days_max", "u32", "The maximum days past due"),
         QueryParameter::new("amount_min", "money", "The minimum outstanding principal"),
         QueryParameter::new("sort", "text", "days (the default) or amount; the largest comes first"),
-        LIMIT,
-        AFTER,
+        LIMIT_PARAMETER,
+        CURSOR_PARAMETER,
     ]);
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
@@ -183,7 +187,7 @@ impl ReportRequest for WorkListQuery {
             days_min: parse_bounded(days_min, "days_min", u32::MAX)?,
             days_max: optional(days_max, "days_max", integer::<u32>)?,
             amount_min: optional(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
-            sort: optional(sort, "sort", work_order)?.unwrap_or_default(),
+            sort: optional(sort, "sort", parse_sort_order)?.unwrap_or_default(),
             limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
             after: optional(after, "after", cursor)?,
         })
@@ -204,16 +208,16 @@ impl ReportRequest for WorkListQuery {
 
 impl ReportRequest for DuesQuery {
     const FORM: ReportParameters = ReportParameters::Query(&[
-        PRODUCTS,
-        OFFICER,
-        BRANCH,
+        PRODUCTS_PARAMETER,
+        OFFICER_PARAMETER,
+        BRANCH_PARAMETER,
         QueryParameter::new(
             "days",
             "u16:0..366",
             "The number of days after the business date; defaults to 0",
         ),
-        LIMIT,
-        AFTER,
+        LIMIT_PARAMETER,
+        CURSOR_PARAMETER,
     ]);
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
@@ -239,9 +243,9 @@ impl ReportRequest for DuesQuery {
 
 impl ReportRequest for PortfolioQuery {
     const FORM: ReportParameters = ReportParameters::Query(&[
-        PRODUCTS,
-        OFFICER,
-        BRANCH,
+        PRODUCTS_PARAMETER,
+        OFFICER_PARAMETER,
+        BRANCH_PARAMETER,
         QueryParameter::new("by", "text", "The breakdown: total (the default), product, officer or branch"),
         QueryParameter::new("as_of", "date", "A closed month-end; defaults to now"),
         QueryParameter::new("months", "u16:0..600", "The number of earlier month-ends to include"),

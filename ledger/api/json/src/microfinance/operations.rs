@@ -42,7 +42,7 @@ pub(crate) fn microfinance(op: Op, fields: &Fields) -> Result<Action, FieldError
         }
         Op::PutCollateral => Action::PutCollateral {
             collateral_id: number("collateral_id")?,
-            kind: fields.required("kind", kind)?,
+            kind: fields.required("kind", parse_collateral_kind)?,
             value: amount("value")?,
         },
         Op::PledgeCollateral => Action::PledgeCollateral {
@@ -56,11 +56,11 @@ pub(crate) fn microfinance(op: Op, fields: &Fields) -> Result<Action, FieldError
             owner: owner()?,
             collateral_id: number("collateral_id")?,
         },
-        Op::SetGroup => Action::SetGroup { members: fields.required("members", members)? },
+        Op::SetGroup => Action::SetGroup { members: fields.required("members", parse_group_members)? },
         Op::SecureByGroup => Action::SecureByGroup { loan_id: loan()? },
         Op::CallGroup => Action::CallGroup { id: number("id")?, loan_id: loan()? },
         Op::SetCoverPolicy => {
-            Action::SetCoverPolicy { product_id: number("product_id")?, policy: policy(fields)? }
+            Action::SetCoverPolicy { product_id: number("product_id")?, policy: parse_cover_policy(fields)? }
         }
         _ => return Err(fields.path_of("op").error("is not an operation on an agreement")),
     })
@@ -94,7 +94,7 @@ fn terms(fields: &Fields) -> Result<TakingsTerms, FieldError> {
     }
 }
 
-fn policy(fields: &Fields) -> Result<CoverPolicy, FieldError> {
+fn parse_cover_policy(fields: &Fields) -> Result<CoverPolicy, FieldError> {
     let weight = |name: &str| match fields.optional(name, percent)? {
         Some(weight) if weight.exceeds_hundred() => Err(fields.path_of(name).error("must be at most 100")),
         weight => Ok(weight.unwrap_or(Percent::ZERO)),
@@ -106,7 +106,7 @@ fn policy(fields: &Fields) -> Result<CoverPolicy, FieldError> {
     })
 }
 
-fn kind(json: &Json, path: &Path) -> Result<CollateralKind, FieldError> {
+fn parse_collateral_kind(json: &Json, path: &Path) -> Result<CollateralKind, FieldError> {
     let name = text(json, path)?;
     CollateralKind::from_name(name).ok_or_else(|| {
         let names: Vec<&str> = CollateralKind::ALL.iter().map(|kind| kind.name()).collect();
@@ -114,7 +114,7 @@ fn kind(json: &Json, path: &Path) -> Result<CollateralKind, FieldError> {
     })
 }
 
-fn members(json: &Json, path: &Path) -> Result<Vec<AccountId>, FieldError> {
+fn parse_group_members(json: &Json, path: &Path) -> Result<Vec<AccountId>, FieldError> {
     if list(json, path)?.len() >= GROUP_MEMBERS_MAX {
         return Err(
             path.error(format!("a group has at most {GROUP_MEMBERS_MAX} members, including its leader"))

@@ -114,7 +114,7 @@ impl From<&ModelPerformance> for ModelReport {
             scale: model.scale.name().to_owned(),
             bands: bands.collect(),
             first_time_borrowers: LoansReport::from(&model.first_time),
-            drift: drift(&months),
+            drift: population_stability_index(&months),
             months,
         }
     }
@@ -138,7 +138,7 @@ impl ModelReport {
             }
         }
         self.first_time_borrowers.merge(&other.first_time_borrowers);
-        self.drift = drift(&self.months);
+        self.drift = population_stability_index(&self.months);
     }
 
     /// Returns whether the score measures risk, so that lower is better.
@@ -166,7 +166,7 @@ const DRIFT_CASES_MIN: u64 = 100;
 
 /// Returns the population stability index of the last month against all earlier months. Adds 0.5 to the count
 /// of every band, so that empty bands can be compared.
-fn drift(months: &[MonthReport]) -> Option<String> {
+fn population_stability_index(months: &[MonthReport]) -> Option<String> {
     let (last, before) = months.split_last()?;
     let mut bands: BTreeMap<i64, [u64; 2]> = BTreeMap::new();
     for (sample, (band, count)) in before
@@ -209,12 +209,18 @@ mod tests {
     #[test]
     fn drift_measures_a_change_in_applicants() {
         let before = month("2026-02", &[(1, 100), (2, 100)]);
-        assert_eq!(drift(&[before.clone(), month("2026-03", &[(1, 50), (2, 50)])]).unwrap(), "0.000");
+        assert_eq!(
+            population_stability_index(&[before.clone(), month("2026-03", &[(1, 50), (2, 50)])]).unwrap(),
+            "0.000"
+        );
         // Calculated by hand: (0.7 - 0.5) ln(0.7 / 0.5) + (0.3 - 0.5) ln(0.3 / 0.5), with 0.5 added to the
         // count of each band.
-        assert_eq!(drift(&[before.clone(), month("2026-03", &[(1, 70), (2, 30)])]).unwrap(), "0.166");
-        assert_eq!(drift(&[before, month("2026-03", &[(1, 99)])]), None);
-        assert_eq!(drift(&[]), None);
+        assert_eq!(
+            population_stability_index(&[before.clone(), month("2026-03", &[(1, 70), (2, 30)])]).unwrap(),
+            "0.166"
+        );
+        assert_eq!(population_stability_index(&[before, month("2026-03", &[(1, 99)])]), None);
+        assert_eq!(population_stability_index(&[]), None);
     }
 
     #[test]

@@ -34,8 +34,10 @@ responses! {
         non_performing: Minor = product.non_performing().to_response(),
         non_performing_parts_per_million: Option<u64> = non_performing_ppm(product),
         non_accrual: SliceResponse,
-        classes: BTreeMap<String, SliceResponse> = by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
-        stages: BTreeMap<String, SliceResponse> = by_name(["1", "2", "3"].into_iter(), &product.stages),
+        classes: BTreeMap<String, SliceResponse> =
+            slices_by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
+        stages: BTreeMap<String, SliceResponse> =
+            slices_by_name(["1", "2", "3"].into_iter(), &product.stages),
         ageing: Vec<AgeingResponse> = ageing(&product.ageing),
         vintages: Vec<VintageResponse> = product.vintages.iter().map(vintage).collect(),
         funders: Vec<FunderResponse>,
@@ -75,7 +77,10 @@ responses! {
     }
 }
 
-fn by_name<'a>(names: impl Iterator<Item = &'a str>, slices: &[Slice]) -> BTreeMap<String, SliceResponse> {
+fn slices_by_name<'a>(
+    names: impl Iterator<Item = &'a str>,
+    slices: &[Slice],
+) -> BTreeMap<String, SliceResponse> {
     names.map(str::to_owned).zip(slices.iter().map(SliceResponse::from)).collect()
 }
 

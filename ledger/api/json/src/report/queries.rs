@@ -209,7 +209,7 @@ macro_rules! reports {
             /// Returns an error if a response cannot be parsed.
             pub fn answers(&self, replies: &[String]) -> serde_json::Result<ReportResults> {
                 match self {
-                    $(Self::$name { .. } => results(replies).map(ReportResults::$name),)*
+                    $(Self::$name { .. } => parse_results(replies).map(ReportResults::$name),)*
                 }
             }
 
@@ -239,7 +239,7 @@ macro_rules! reports {
 reports! {
     /// The current or most recent deposit of each account.
     "lookup_deposits" "/v1/deposits/{id}" Account
-    Deposits(ids: Vec<AccountId>) -> DepositResponse, BY_ID, |book| each(ids, |id| book.deposit(*id));
+    Deposits(ids: Vec<AccountId>) -> DepositResponse, BY_ID, |book| lookup_each(ids, |id| book.deposit(*id));
 
     /// The spending rules, holds and customer restrictions of each account.
     "lookup_rules" "/v1/accounts/{id}/rules" Account
@@ -259,59 +259,79 @@ reports! {
 
     /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
-    AccountLoans(account: AccountId) -> LoanSummary, HOME_SHARD, |book| {
-        each(&book.loans().of_account(*account, book.accounts()), |id| book.loans().view(*id, book.accounts()))
+    AccountLoans(account: AccountId) -> LoanSummary, HOME_SHARD_ONLY, |book| {
+        lookup_each(&book.loans().of_account(*account, book.accounts()), |id| {
+            book.loans().view(*id, book.accounts())
+        })
     };
 
     /// Loans that are repaid from takings, as of the business date.
     "lookup_takings_loans" "/v1/takings-loans/{id}" Loan
-    TakingsLoans(ids: Vec<LoanId>) -> TakingsLoanResponse, BY_ID, |book| each(ids, |id| book.takings_loan(*id));
+    TakingsLoans(ids: Vec<LoanId>) -> TakingsLoanResponse, BY_ID, |book| {
+        lookup_each(ids, |id| book.takings_loan(*id))
+    };
 
     /// The takings loans of an account, oldest first.
     "get_account_takings_loans" "/v1/accounts/{id}/takings-loans" Loan
-    AccountTakingsLoans(account: AccountId) -> TakingsLoanResponse, HOME_SHARD, |book| all(&book.takings_loans_of(*account));
+    AccountTakingsLoans(account: AccountId) -> TakingsLoanResponse, HOME_SHARD_ONLY, |book| {
+        convert_all(&book.takings_loans_of(*account))
+    };
 
     /// The guarantees, pledges and group of each loan, with its coverage.
     "lookup_loan_security" "/v1/loan-security/{id}" Loan
-    LoanSecurity(ids: Vec<LoanId>) -> LoanSecurityResponse, BY_ID, |book| each(ids, |id| book.loan_security(*id));
+    LoanSecurity(ids: Vec<LoanId>) -> LoanSecurityResponse, BY_ID, |book| {
+        lookup_each(ids, |id| book.loan_security(*id))
+    };
 
     /// The guarantees that an account has given, its collateral and its group.
     "get_account_security" "/v1/accounts/{id}/security" Account
-    AccountSecurity(account: AccountId) -> AccountSecurityResponse, HOME_SHARD, |book| all(book.account_security(*account).as_slice());
+    AccountSecurity(account: AccountId) -> AccountSecurityResponse, HOME_SHARD_ONLY, |book| {
+        convert_all(book.account_security(*account).as_slice())
+    };
 
     /// Credit decisions.
     "lookup_decisions" "/v1/decisions/{id}" Decision
-    Decisions(ids: Vec<u128>) -> DecisionResponse, BY_ID, |book| each(ids, |id| book.decisions().get(*id));
+    Decisions(ids: Vec<u128>) -> DecisionResponse, BY_ID, |book| {
+        lookup_each(ids, |id| book.decisions().get(*id))
+    };
 
     /// The performance of each credit model.
     "lookup_models" "/v1/models" Model
-    Models(nothing: ()) -> ModelReport, BY_MODEL, |book| all(&book.model_performance());
+    Models(nothing: ()) -> ModelReport, BY_MODEL, |book| convert_all(&book.model_performance());
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
-    DepositProducts(nothing: ()) -> DepositProductResponse, NEWEST, |book| all(&book.deposit_products());
+    DepositProducts(nothing: ()) -> DepositProductResponse, NEWEST_VERSION, |book| {
+        convert_all(&book.deposit_products())
+    };
 
     /// Loans that need attention: past due, or restructured and under observation. Most overdue first, at
     /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
     LoansToWatch(nothing: ()) -> LoanSummary, CONCATENATE, |book| {
-        each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_MAX), |id| book.loans().view(*id, book.accounts()))
+        lookup_each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_MAX), |id| {
+            book.loans().view(*id, book.accounts())
+        })
     };
 
     /// Applications that were referred for manual review and are still undecided. Newest first, at most 100
     /// per shard.
     "lookup_referred" "/v1/referred-decisions" Decision
     ReferredDecisions(nothing: ()) -> DecisionResponse, CONCATENATE, |book| {
-        each(&book.decisions().referred(LIST_ENTRIES_MAX), |id| book.decisions().get(*id))
+        lookup_each(&book.decisions().referred(LIST_ENTRIES_MAX), |id| book.decisions().get(*id))
     };
 
     /// Receivables with the amount owed and their current and former holders.
     "lookup_receivables" "/v1/receivables/{id}" Receivable
-    Receivables(ids: Vec<u128>) -> ReceivableResponse, BY_ID, |book| each(ids, |id| book.receivable(*id));
+    Receivables(ids: Vec<u128>) -> ReceivableResponse, BY_ID, |book| {
+        lookup_each(ids, |id| book.receivable(*id))
+    };
 
     /// The receivables of which an account is the debtor, a current holder or a former holder.
     "get_account_receivables" "/v1/accounts/{id}/receivables" Account
-    AccountReceivables(account: AccountId) -> ReceivableResponse, CONCATENATE, |book| all(&book.receivables_of(*account));
+    AccountReceivables(account: AccountId) -> ReceivableResponse, CONCATENATE, |book| {
+        convert_all(&book.receivables_of(*account))
+    };
 
     /// One page of the overdue loans, most days past due or largest outstanding principal first.
     "get_work_list" "/v1/collections/work-list" Loan
@@ -323,7 +343,9 @@ reports! {
 
     /// The arrears, officer, branch, reminders and promises to pay of each loan.
     "lookup_collection_cases" "/v1/collections/cases/{id}" Loan
-    CollectionCases(ids: Vec<LoanId>) -> CollectionCase, BY_ID, |book| each(ids, |id| book.collections().case(*id));
+    CollectionCases(ids: Vec<LoanId>) -> CollectionCase, BY_ID, |book| {
+        lookup_each(ids, |id| book.collections().case(*id))
+    };
 
     /// Portfolio at risk, collection rate, disbursements and write-offs, now or at past month-ends.
     "get_portfolio_quality" "/v1/portfolio/quality" Portfolio
@@ -331,7 +353,7 @@ reports! {
 
     /// How loans moved between buckets of days past due within a month.
     "get_roll_rates" "/v1/portfolio/roll-rates" Portfolio
-    Rolls(query: PortfolioQuery) -> RollRates, SUM_ROLLS, |book| vec![Some(RollRates::of(book, query))];
+    Rolls(query: PortfolioQuery) -> RollRates, SUM_ROLL_RATES, |book| vec![Some(RollRates::of(book, query))];
 
     /// Arrears and write-offs of the loans first drawn in each month, by months on book.
     "get_vintage_curves" "/v1/portfolio/vintages" Portfolio
@@ -369,7 +391,7 @@ fn document(value: &impl Serialize) -> Document {
     Document(to_json(value))
 }
 
-fn results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Result<Vec<Option<T>>> {
+fn parse_results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Result<Vec<Option<T>>> {
     let mut all = Vec::new();
     for reply in replies {
         all.extend(serde_json::from_str::<ReportReply<T>>(reply)?.results);
@@ -378,12 +400,12 @@ fn results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Resu
 }
 
 /// Returns one result for each id.
-fn each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Option<V>) -> Vec<Option<T>> {
+fn lookup_each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Option<V>) -> Vec<Option<T>> {
     ids.iter().map(|id| find(id).as_ref().map(T::from)).collect()
 }
 
 /// Converts every value to a result.
-fn all<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>> {
+fn convert_all<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>> {
     values.iter().map(|values| Some(T::from(values))).collect()
 }
 
@@ -395,29 +417,33 @@ struct MergeStrategy {
 }
 
 /// Merges by position. Each id is on at most one shard.
-const BY_ID: MergeStrategy = MergeStrategy { join: by_id, is_home_shard_only: false };
+const BY_ID: MergeStrategy = MergeStrategy { join: merge_by_id, is_home_shard_only: false };
 /// Concatenates the results of all shards.
 const CONCATENATE: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: false };
 /// Uses only the results of the account's home shard.
-const HOME_SHARD: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: true };
+const HOME_SHARD_ONLY: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: true };
 /// Merges by model, because a model's decisions are stored on its customers' shards.
-const BY_MODEL: MergeStrategy = MergeStrategy { join: by_model, is_home_shard_only: false };
+const BY_MODEL: MergeStrategy = MergeStrategy { join: merge_by_model, is_home_shard_only: false };
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
-const NEWEST: MergeStrategy = MergeStrategy { join: newest, is_home_shard_only: false };
+const NEWEST_VERSION: MergeStrategy = MergeStrategy { join: keep_newest_versions, is_home_shard_only: false };
 /// Takes the first page of the shards' pages.
 const BY_CURSOR: MergeStrategy =
-    MergeStrategy { join: |parts| reduce(parts, WorkList::merge), is_home_shard_only: false };
+    MergeStrategy { join: |parts| merge_single_results(parts, WorkList::merge), is_home_shard_only: false };
 /// Adds the rows of the shards, as do the next two.
-const SUM_QUALITY: MergeStrategy =
-    MergeStrategy { join: |parts| reduce(parts, PortfolioQuality::merge), is_home_shard_only: false };
-const SUM_ROLLS: MergeStrategy =
-    MergeStrategy { join: |parts| reduce(parts, RollRates::merge), is_home_shard_only: false };
-const SUM_VINTAGES: MergeStrategy =
-    MergeStrategy { join: |parts| reduce(parts, VintageCurves::merge), is_home_shard_only: false };
+const SUM_QUALITY: MergeStrategy = MergeStrategy {
+    join: |parts| merge_single_results(parts, PortfolioQuality::merge),
+    is_home_shard_only: false,
+};
+const SUM_ROLL_RATES: MergeStrategy =
+    MergeStrategy { join: |parts| merge_single_results(parts, RollRates::merge), is_home_shard_only: false };
+const SUM_VINTAGES: MergeStrategy = MergeStrategy {
+    join: |parts| merge_single_results(parts, VintageCurves::merge),
+    is_home_shard_only: false,
+};
 
 /// Merges the single results of all shards into one.
-fn reduce<T: Serialize + for<'de> Deserialize<'de>>(
+fn merge_single_results<T: Serialize + for<'de> Deserialize<'de>>(
     parts: ShardDocuments,
     merge: fn(T, T) -> T,
 ) -> serde_json::Result<Vec<Option<String>>> {
@@ -427,7 +453,7 @@ fn reduce<T: Serialize + for<'de> Deserialize<'de>>(
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
-fn by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn merge_by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     let mut parts = parts.into_iter();
     let mut merged = parts.next().unwrap_or_default();
     for part in parts {
@@ -447,7 +473,7 @@ fn concatenate(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>>
     clippy::needless_pass_by_value,
     reason = "shares a signature with merge functions that consume their input"
 )]
-fn by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn merge_by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
     models::join(parts.collect::<Result<Vec<_>, _>>()?)
         .iter()
@@ -455,7 +481,7 @@ fn by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
         .collect()
 }
 
-fn newest(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn keep_newest_versions(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     let mut newest: BTreeMap<u128, (u32, String)> = BTreeMap::new();
     for json in parts.into_iter().flatten().flatten() {
         let product: DepositProductResponse = serde_json::from_str(&json)?;

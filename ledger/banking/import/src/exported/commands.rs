@@ -16,7 +16,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
 /// The number of timestamps that one loan event uses after its first.
-pub(super) const EXTRA_TIMESTAMPS: u64 = 31;
+pub(super) const LOAN_EVENT_EXTRA_TIMESTAMPS: u64 = 31;
 
 /// A line reader for the loans file.
 pub(super) struct LoanFileReader {
@@ -36,7 +36,7 @@ pub(super) struct ExportedCommand {
 }
 
 /// A line of the file.
-pub(super) enum CommandLine {
+pub(super) enum LoanFileLine {
     Command(ExportedCommand),
     /// The exported state of a loan.
     Loan(u64, Value),
@@ -97,10 +97,10 @@ impl LoanFileReader {
             .map_err(|error| self.error_at_line(&format!("{error}")).help("import the file unmodified"))
     }
 
-    pub(super) fn next(&mut self) -> Result<Option<CommandLine>, ImportError> {
+    pub(super) fn next(&mut self) -> Result<Option<LoanFileLine>, ImportError> {
         let Some(mut value) = self.next_value()? else { return Ok(None) };
         if let Some(loan) = value.get_mut("loan") {
-            return Ok(Some(CommandLine::Loan(self.line, loan.take())));
+            return Ok(Some(LoanFileLine::Loan(self.line, loan.take())));
         }
         let record =
             parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
@@ -112,7 +112,7 @@ impl LoanFileReader {
             Applied::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
             Applied::Loans(LoanCommand::Orders(_))
             | Applied::Agreements(AgreementCommand::Orders(_) | AgreementCommand::Lend(_)) => {
-                (timestamp, timestamp + EXTRA_TIMESTAMPS)
+                (timestamp, timestamp + LOAN_EVENT_EXTRA_TIMESTAMPS)
             }
             // A limit set when an account is opened has the account's timestamp.
             Applied::Limit(_) => (timestamp + 1, timestamp + 1),
@@ -122,7 +122,7 @@ impl LoanFileReader {
             | Applied::Caller(_)
             | Applied::Grants(_) => (timestamp, timestamp),
         };
-        Ok(Some(CommandLine::Command(ExportedCommand { line: self.line, applied, after, now })))
+        Ok(Some(LoanFileLine::Command(ExportedCommand { line: self.line, applied, after, now })))
     }
 }
 
@@ -150,7 +150,7 @@ impl ControlAccounts {
         let mut products = HashSet::new();
         let mut lines = LoanFileReader::open(path)?;
         while let Some(line) = lines.next()? {
-            let CommandLine::Command(ExportedCommand { applied, .. }) = line else { continue };
+            let LoanFileLine::Command(ExportedCommand { applied, .. }) = line else { continue };
             let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &applied {
                 product.id
             } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &applied {

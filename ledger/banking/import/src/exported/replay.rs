@@ -7,7 +7,9 @@
 //!
 //! **Invariants.** The original order is preserved. Any difference in the final state is reported.
 
-use super::commands::{CommandLine, ControlAccounts, EXTRA_TIMESTAMPS, ExportedCommand, LoanFileReader};
+use super::commands::{
+    ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanFileLine, LoanFileReader,
+};
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::ImportError;
@@ -29,10 +31,10 @@ use std::path::{Path, PathBuf};
 
 /// The temporary limit of every account with a limit while transfers are replayed. Historical limits are
 /// unknown without the loans file.
-const UNLIMITED: Amount = Amount::new(u128::MAX >> 1);
+const LIMIT_DURING_REPLAY: Amount = Amount::new(u128::MAX >> 1);
 
 /// The number of loans compared per lookup.
-const LOANS_MAX: usize = 500;
+const LOANS_PER_LOOKUP_MAX: usize = 500;
 
 /// The state of a replay in progress.
 pub(super) struct Replay<'a> {
@@ -104,7 +106,7 @@ impl<'a> Replay<'a> {
             (self.controls, self.has_commands) = (ControlAccounts::read_from(loans)?, true);
         }
         if let (Some(transfers), Some(_)) = (transfers, self.clock) {
-            self.expiring = open_expiring_reservations(transfers)?;
+            self.expiring = unresolved_expiring_reservations(transfers)?;
         }
         self.replay_all(accounts, transfers, loans)?;
         if let Some(accounts) = accounts {
@@ -141,14 +143,14 @@ impl<'a> Replay<'a> {
             let command_after = command.as_ref().map_or(u64::MAX, |command| command.after);
             let next_expiring = self.expiring.front().copied().unwrap_or(u64::MAX);
             let until = command_after.min(next_expiring);
-            self.open_until(until, &mut account_rows, has_loans)?;
-            self.book_until(until, &mut transfer_rows)?;
+            self.open_accounts_until(until, &mut account_rows, has_loans)?;
+            self.book_transfers_until(until, &mut transfer_rows)?;
             if until == u64::MAX {
                 return Ok(());
             }
             if next_expiring < command_after {
                 self.expiring.pop_front();
-                self.reserve(&mut transfer_rows)?;
+                self.replay_reservation(&mut transfer_rows)?;
             } else if let Some(due) = command.take() {
                 self.execute(due)?;
                 command = next_command(&mut lines)?;
@@ -156,7 +158,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    fn open_until(
+    /// Opens the accounts with timestamps before `until`, except control accounts.
+    fn open_accounts_until(
         &mut self,
         until: u64,
         account_rows: &mut Lookahead<ExportedAccount>,
@@ -197,7 +200,9 @@ impl<'a> Replay<'a> {
         }
         let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
         let limits: Vec<(u64, LimitChange)> = limited
-            .map(|opened| (opened.line, LimitChange { account_id: opened.account.id, limit: UNLIMITED }))
+            .map(|opened| {
+                (opened.line, LimitChange { account_id: opened.account.id, limit: LIMIT_DURING_REPLAY })
+            })
             .collect();
         self.set_limits(&limits)
     }
@@ -214,7 +219,8 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    fn book_until(
+    /// Books the transfers with timestamps before `until`, except those that the ledger recreates.
+    fn book_transfers_until(
         &mut self,
         until: u64,
         transfer_rows: &mut Lookahead<ExportedTransfer>,
@@ -224,7 +230,7 @@ impl<'a> Replay<'a> {
             let is_next =
                 transfer_rows.next.as_ref().is_some_and(|next| next.transfer.timestamp.get() < until);
             if batch.len() == EVENTS_MAX || (!is_next && !batch.is_empty()) {
-                self.book(&batch)?;
+                self.book_batch(&batch)?;
                 batch.clear();
             }
             if !is_next {
@@ -248,17 +254,18 @@ impl<'a> Replay<'a> {
 
     /// Books a batch of transfers. Automatic postings end slightly later than originally, so the transfers
     /// right after them get new timestamps, still in the original order.
-    fn book(&mut self, batch: &[ExportedTransfer]) -> Result<(), ImportError> {
+    fn book_batch(&mut self, batch: &[ExportedTransfer]) -> Result<(), ImportError> {
         let with_floor = batch.iter().zip(self.last_timestamp..);
         let late = with_floor
             .take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp)
             .count();
         let (late, others) = batch.split_at(late);
-        self.book_all(late, true)?;
-        self.book_all(others, false)
+        self.submit_transfers(late, true)?;
+        self.submit_transfers(others, false)
     }
 
-    fn book_all(&mut self, batch: &[ExportedTransfer], is_late: bool) -> Result<(), ImportError> {
+    /// Submits transfers with their original timestamps or, if `is_late`, with new ones.
+    fn submit_transfers(&mut self, batch: &[ExportedTransfer], is_late: bool) -> Result<(), ImportError> {
         let Some(last_timestamp) = batch.last() else { return Ok(()) };
         let to_event = |booked: &ExportedTransfer, is_late: bool| {
             let flags = booked.transfer.flags.without(TransferFlags::IMPORTED);
@@ -285,12 +292,12 @@ impl<'a> Replay<'a> {
             if status == CreateTransferStatus::Created {
                 self.last_timestamp = self.last_timestamp.max(timestamp.get());
             }
-            self.count(booked, status);
+            self.count_transfer_status(booked, status);
         }
         Ok(())
     }
 
-    fn count(&mut self, booked: &ExportedTransfer, status: CreateTransferStatus) {
+    fn count_transfer_status(&mut self, booked: &ExportedTransfer, status: CreateTransferStatus) {
         match status == CreateTransferStatus::Created {
             true => self.summary.transfers += 1,
             false if status == CreateTransferStatus::Exists => self.summary.present += 1,
@@ -302,12 +309,15 @@ impl<'a> Replay<'a> {
     }
 
     /// Creates a reservation that expires at its original time.
-    fn reserve(&mut self, transfer_rows: &mut Lookahead<ExportedTransfer>) -> Result<(), ImportError> {
+    fn replay_reservation(
+        &mut self,
+        transfer_rows: &mut Lookahead<ExportedTransfer>,
+    ) -> Result<(), ImportError> {
         let Some(next) = transfer_rows.advance(ExportedRows::transfer)? else { return Ok(()) };
         self.set_clock(next.transfer.timestamp.get());
         for outcome in self.books.create_transfers(&[with_timeout(&next)])? {
             self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
-            self.count(&next, outcome.status);
+            self.count_transfer_status(&next, outcome.status);
         }
         Ok(())
     }
@@ -323,8 +333,9 @@ impl<'a> Replay<'a> {
                     LoanReply::Product(outcome) => vec![outcome.status.name()],
                     LoanReply::Orders(outcomes) => {
                         let created = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
-                        let last_timestamp =
-                            created.map(|outcome| outcome.timestamp.get() + EXTRA_TIMESTAMPS).max();
+                        let last_timestamp = created
+                            .map(|outcome| outcome.timestamp.get() + LOAN_EVENT_EXTRA_TIMESTAMPS)
+                            .max();
                         self.last_timestamp = self.last_timestamp.max(last_timestamp.unwrap_or_default());
                         outcomes.iter().map(|outcome| outcome.status.name()).collect()
                     }
@@ -439,16 +450,16 @@ impl<'a> Replay<'a> {
         loop {
             let next = lines.next()?;
             let is_end = next.is_none();
-            if let Some(CommandLine::Loan(line, loan)) = next {
+            if let Some(LoanFileLine::Loan(line, loan)) = next {
                 batch.push((line, loan));
             }
-            if batch.len() == LOANS_MAX || (is_end && !batch.is_empty()) {
+            if batch.len() == LOANS_PER_LOOKUP_MAX || (is_end && !batch.is_empty()) {
                 // No loan has the id 0, so an invalid id is reported as a mismatch.
                 let id = |loan: &Value| loan["id"].as_str().and_then(|id| fen_json::parse_id(id).ok());
                 let ids = batch.iter().map(|(_, loan)| id(loan).unwrap_or(0)).collect();
                 let mut found = self.books.run_report(report_query::Loans(ids))?.into_iter();
                 for (line, loan) in batch.drain(..) {
-                    if let Some(mismatch) = difference(&loan, &json!(found.next().flatten())) {
+                    if let Some(mismatch) = first_field_difference(&loan, &json!(found.next().flatten())) {
                         self.summary.reject(line, &format!("loan {}: {mismatch}", loan["id"]));
                     }
                 }
@@ -460,7 +471,7 @@ impl<'a> Replay<'a> {
     }
 }
 
-fn difference(exported: &Value, actual: &Value) -> Option<String> {
+fn first_field_difference(exported: &Value, actual: &Value) -> Option<String> {
     let mut fields = exported.as_object()?.iter();
     let (name, expected) = fields.find(|(name, value)| actual[name.as_str()] != **value)?;
     let imported = &actual[name.as_str()];
@@ -476,8 +487,8 @@ fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<ExportedCom
     let Some(lines) = lines else { return Ok(None) };
     loop {
         match lines.next()? {
-            Some(CommandLine::Command(command)) => return Ok(Some(command)),
-            Some(CommandLine::Loan(..)) => {}
+            Some(LoanFileLine::Command(command)) => return Ok(Some(command)),
+            Some(LoanFileLine::Loan(..)) => {}
             None => return Ok(None),
         }
     }
@@ -485,7 +496,7 @@ fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<ExportedCom
 
 /// Returns the timestamps of reservations that have a timeout and were never ended. Only those open at the
 /// same time are held in memory.
-fn open_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, ImportError> {
+fn unresolved_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, ImportError> {
     let mut rows = ExportedRows::open(path)?;
     let mut open: HashMap<TransferId, u64> = HashMap::new();
     while let Some(record) = rows.next()? {

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 /// The UUID namespace from which replacements for bank-reserved ids are derived, so that they are the same in
 /// every import.
-const NAMESPACE: Uuid = Uuid::from_u128(0x9b1c_41a7_3a52_5d0e_8f6b_2c90_77e1_4d35);
+const REPLACEMENT_ID_NAMESPACE: Uuid = Uuid::from_u128(0x9b1c_41a7_3a52_5d0e_8f6b_2c90_77e1_4d35);
 
 /// A row reader for an exported file.
 pub(super) struct ExportedRows {
@@ -124,18 +124,18 @@ impl ExportedRows {
         let is_expiry = self.text(record, "kind") == "expired";
         let exported_flags = TransferFlags::from_bits(self.number(record, "flags")?);
         let (id, flags) = if is_expiry {
-            let id = Uuid::new_v5(&NAMESPACE, &pending_id.to_le_bytes()).as_u128();
+            let id = Uuid::new_v5(&REPLACEMENT_ID_NAMESPACE, &pending_id.to_le_bytes()).as_u128();
             (id, TransferFlags::IMPORTED.with(TransferFlags::VOID_PENDING_TRANSFER))
         } else {
             (self.number(record, "id")?, replay_flags(exported_flags))
         };
         let is_automatic = is_reserved_id(id);
         let transfer = Transfer {
-            id: TransferId::new(client_id(id)),
+            id: TransferId::new(replace_reserved_id(id)),
             debit_account_id: AccountId::new(self.number(record, "debit_account_id")?),
             credit_account_id: AccountId::new(self.number(record, "credit_account_id")?),
             amount: Amount::new(self.number(record, "amount")?),
-            pending_id: TransferId::new(if pending_id == 0 { 0 } else { client_id(pending_id) }),
+            pending_id: TransferId::new(if pending_id == 0 { 0 } else { replace_reserved_id(pending_id) }),
             user_data_128: self.number(record, "user_data_128")?,
             user_data_64: self.number(record, "user_data_64")?,
             user_data_32: self.number(record, "user_data_32")?,
@@ -170,8 +170,8 @@ fn is_reserved_id(id: u128) -> bool {
 }
 
 /// Maps a bank-reserved id to one that a client may use. Other ids are unchanged.
-fn client_id(id: u128) -> u128 {
-    if is_reserved_id(id) { Uuid::new_v5(&NAMESPACE, &id.to_be_bytes()).as_u128() } else { id }
+fn replace_reserved_id(id: u128) -> u128 {
+    if is_reserved_id(id) { Uuid::new_v5(&REPLACEMENT_ID_NAMESPACE, &id.to_be_bytes()).as_u128() } else { id }
 }
 
 /// Returns an expiring reservation in its original form, with its timeout. It must be submitted with the

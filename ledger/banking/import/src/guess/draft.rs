@@ -1,6 +1,6 @@
 //! A draft mapping, inferred from the beginning of a file.
 
-use crate::column_names::{self, Role, currency_column};
+use crate::column_names::{self, ColumnRole, currency_column};
 use crate::date::read_date;
 use crate::error::ImportError;
 use crate::summary_rows::{SummaryKind, summary_kind};
@@ -14,10 +14,10 @@ use std::fs::File;
 use std::path::Path;
 
 /// The number of rows that are sampled.
-const ROWS_MAX: usize = 20_000;
+const SAMPLE_ROWS_MAX: usize = 20_000;
 
 /// The number of columns that are read even if the header does not name them.
-const UNNAMED_MAX: usize = 64;
+const UNNAMED_COLUMNS_MAX: usize = 64;
 
 /// The date formats that banks use.
 const DATE_FORMATS: [&str; 15] = [
@@ -127,7 +127,7 @@ impl MappingDraft {
         };
         draft.currency = draft.detect_currency();
         draft.detect_currency_column();
-        if let (None, Some(column)) = (draft.account(), draft.filled_column(Role::Account)) {
+        if let (None, Some(column)) = (draft.own_account_column(), draft.filled_column(ColumnRole::Account)) {
             let name = &draft.header[column];
             draft.warnings.push(format!(
                 "the accounts in column {name} may be those of payers and payees: set the customer's \
@@ -170,7 +170,7 @@ impl MappingDraft {
             ));
             return;
         };
-        if self.account().is_none() {
+        if self.own_account_column().is_none() {
             self.warnings.push(format!(
                 "column {name} contains {list}, but an account has one currency: exclude the other \
                  currencies with [[skip]], and import them with a mapping for a separate account"
@@ -194,7 +194,7 @@ impl MappingDraft {
                 names.flat_map(|name| name.split(|character: char| !character.is_ascii_alphabetic()));
             tokens.find_map(Currency::from_code)
         };
-        let column = column_names::columns(Role::Currency, &self.header).into_iter().next();
+        let column = column_names::columns(ColumnRole::Currency, &self.header).into_iter().next();
         let Some(column) = column else { return in_heading() };
         let codes: BTreeSet<&str> =
             self.rows.iter().map(|row| row[column].as_str()).filter(|code| !code.is_empty()).collect();
@@ -203,7 +203,7 @@ impl MappingDraft {
     }
 
     /// Returns how the mapping refers to a column: by name, or by number if the name is empty or duplicated.
-    fn name(&self, column: usize) -> String {
+    fn column_reference(&self, column: usize) -> String {
         let name = &self.header[column];
         if name.is_empty() || self.header.iter().filter(|other| *other == name).count() > 1 {
             return (column + 1).to_string();
@@ -212,15 +212,15 @@ impl MappingDraft {
     }
 
     /// Returns the first column with this role that has a value in every row.
-    fn filled_column(&self, role: Role) -> Option<usize> {
+    fn filled_column(&self, role: ColumnRole) -> Option<usize> {
         let is_filled = |column: &usize| self.rows.iter().all(|row| !row[*column].is_empty());
         column_names::columns(role, &self.header).into_iter().find(is_filled)
     }
 
     /// Returns the column with the customer's own account. If the file names payers and payees, accounts that
     /// vary by row are theirs.
-    fn account(&self) -> Option<usize> {
-        let column = self.filled_column(Role::Account)?;
+    fn own_account_column(&self) -> Option<usize> {
+        let column = self.filled_column(ColumnRole::Account)?;
         let accounts: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
         let has_party_columns = self.header.iter().any(|name| column_names::is_counterparty(name));
         // A file with a different account in every row is unlikely to be one customer's statement.
@@ -233,16 +233,18 @@ impl MappingDraft {
 
     /// Returns the key columns: the bank's reference number if it is unique, otherwise the columns that
     /// distinguish most payments.
-    fn key(&self) -> Vec<usize> {
+    fn key_columns(&self) -> Vec<usize> {
         let is_unique = |column: &usize| {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[*column].as_str()).collect();
             values.len() == self.rows.len() && !values.contains("")
         };
-        if let Some(reference) = column_names::columns(Role::Key, &self.header).into_iter().find(is_unique) {
+        if let Some(reference) =
+            column_names::columns(ColumnRole::Key, &self.header).into_iter().find(is_unique)
+        {
             return vec![reference];
         }
-        let account = self.account();
-        let text = column_names::columns(Role::Text, &self.header).into_iter();
+        let account = self.own_account_column();
+        let text = column_names::columns(ColumnRole::Text, &self.header).into_iter();
         [self.date.0].into_iter().chain(account).chain(self.amount.columns()).chain(text).collect()
     }
 
@@ -255,7 +257,8 @@ impl MappingDraft {
 
     fn write(&self, out: &mut String) -> std::fmt::Result {
         let quoted = |text: &str| toml::Value::String(text.to_owned()).to_string();
-        let key: Vec<String> = self.key().into_iter().map(|column| self.name(column)).collect();
+        let key: Vec<String> =
+            self.key_columns().into_iter().map(|column| self.column_reference(column)).collect();
         writeln!(out, "# Proposed by `fen import --guess`. Every key is explained in docs/import.md.")?;
         writeln!(
             out,
@@ -263,13 +266,13 @@ impl MappingDraft {
              columns."
         )?;
         writeln!(out, "namespace = {}\nkey = [{}]", quoted(&self.namespace), key.join(", "))?;
-        let balance = column_names::columns(Role::Balance, &self.header).into_iter().next();
+        let balance = column_names::columns(ColumnRole::Balance, &self.header).into_iter().next();
         if balance.is_some() {
             writeln!(out, "order = \"by running balance\"")?;
         }
         writeln!(out, "\n[file]\ndelimiter = {}", quoted(&self.delimiter.to_string()))?;
         if let Some(encoding) = self.encoding {
-            writeln!(out, "encoding = {}", quoted(&encoding.name().to_lowercase()))?;
+            writeln!(out, "encoding = {}", quoted(&encoding.column_reference().to_lowercase()))?;
         }
         match (self.currency, &self.currencies) {
             (Some(currency), _) => writeln!(out, "\n[ledger]\nnumber = {} # {currency}", currency.number())?,
@@ -278,16 +281,25 @@ impl MappingDraft {
                     .iter()
                     .map(|(value, currency)| format!("{} = {}", quoted(value), currency.number()));
                 let values = values.collect::<Vec<_>>().join(", ");
-                writeln!(out, "\n[ledger]\ncolumn = {}\nvalues = {{ {values} }}", self.name(*column))?;
+                writeln!(
+                    out,
+                    "\n[ledger]\ncolumn = {}\nvalues = {{ {values} }}",
+                    self.column_reference(*column)
+                )?;
             }
             (None, None) => {
                 writeln!(out, "\n[ledger]\nnumber = 0 # CHECK: the ISO 4217 number of the currency")?;
             }
         }
-        writeln!(out, "\n[date]\ncolumn = {}\nformat = {}", self.name(self.date.0), quoted(self.date.1))?;
+        writeln!(
+            out,
+            "\n[date]\ncolumn = {}\nformat = {}",
+            self.column_reference(self.date.0),
+            quoted(self.date.1)
+        )?;
         self.write_amount(out)?;
-        match self.account() {
-            Some(column) => writeln!(out, "\n[account]\ncolumn = {}", self.name(column))?,
+        match self.own_account_column() {
+            Some(column) => writeln!(out, "\n[account]\ncolumn = {}", self.column_reference(column))?,
             None => writeln!(
                 out,
                 "\n[account]\nname = {} # CHECK: the account's number",
@@ -301,10 +313,14 @@ impl MappingDraft {
         writeln!(out, "\n# The other side of every row: an internal account of the bank.")?;
         writeln!(out, "[[contra]]\nname = \"other banks\"\nnumber = 1\ncode = 100\n\n[[code]]\nnumber = 1")?;
         if let Some(column) = balance {
-            writeln!(out, "\n[balance]\ncolumn = {}\nopening = \"from the first row\"", self.name(column))?;
+            writeln!(
+                out,
+                "\n[balance]\ncolumn = {}\nopening = \"from the first row\"",
+                self.column_reference(column)
+            )?;
         }
-        if let Some(column) = column_names::columns(Role::Fee, &self.header).into_iter().next() {
-            writeln!(out, "\n[fee]\ncolumn = {}", self.name(column))?;
+        if let Some(column) = column_names::columns(ColumnRole::Fee, &self.header).into_iter().next() {
+            writeln!(out, "\n[fee]\ncolumn = {}", self.column_reference(column))?;
         }
         self.write_skip(out)
     }
@@ -313,14 +329,14 @@ impl MappingDraft {
         writeln!(out, "\n[amount]")?;
         match &self.amount {
             AmountColumns::Signed(column) | AmountColumns::BySign { amount: column, .. } => {
-                writeln!(out, "column = {}", self.name(*column))?;
+                writeln!(out, "column = {}", self.column_reference(*column))?;
             }
             AmountColumns::TwoColumns { credit, debit } => {
                 writeln!(
                     out,
                     "credit_column = {}\ndebit_column = {}",
-                    self.name(*credit),
-                    self.name(*debit)
+                    self.column_reference(*credit),
+                    self.column_reference(*debit)
                 )?;
             }
         }
@@ -336,7 +352,7 @@ impl MappingDraft {
                     values.iter().map(|value| toml::Value::String(value.clone()).to_string()).collect();
                 values.join(", ")
             };
-            writeln!(out, "\n[amount.sign]\ncolumn = {}", self.name(*sign))?;
+            writeln!(out, "\n[amount.sign]\ncolumn = {}", self.column_reference(*sign))?;
             let lists: Vec<String> = [credit, debit].map(list).into();
             let check = if credit.is_empty()
                 || debit.is_empty()
@@ -358,7 +374,7 @@ impl MappingDraft {
             let neutral: Vec<String> =
                 neutral.map(|word| toml::Value::String(word.clone()).to_string()).collect();
             if !neutral.is_empty() {
-                let name = self.name(*sign);
+                let name = self.column_reference(*sign);
                 let key = if name.starts_with(|first: char| first.is_ascii_digit()) {
                     format!("\"{name}\"")
                 } else {
@@ -368,7 +384,7 @@ impl MappingDraft {
                 writeln!(out, "when = {{ {key} = [{}] }}", neutral.join(", "))?;
             }
         }
-        let states = column_names::columns(Role::State, &self.header);
+        let states = column_names::columns(ColumnRole::State, &self.header);
         for column in 0..self.header.len() {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
             let is_skipped = |value: &&str| {
@@ -385,7 +401,12 @@ impl MappingDraft {
                     .into_iter()
                     .map(|value| toml::Value::String(value.to_owned()).to_string())
                     .collect();
-                writeln!(out, "\n[[skip]]\nwhen = {{ {} = [{}] }}", self.name(column), values.join(", "))?;
+                writeln!(
+                    out,
+                    "\n[[skip]]\nwhen = {{ {} = [{}] }}",
+                    self.column_reference(column),
+                    values.join(", ")
+                )?;
             }
         }
         Ok(())
@@ -395,10 +416,10 @@ impl MappingDraft {
 impl AmountColumns {
     fn find(header: &[String], rows: &[Vec<String>]) -> Option<Self> {
         let first = |role| column_names::columns(role, header).into_iter().next();
-        if let (Some(credit), Some(debit)) = (first(Role::Credit), first(Role::Debit)) {
+        if let (Some(credit), Some(debit)) = (first(ColumnRole::Credit), first(ColumnRole::Debit)) {
             return Some(Self::TwoColumns { credit, debit });
         }
-        let amount = first(Role::Amount)?;
+        let amount = first(ColumnRole::Amount)?;
         // Signed amounts need no direction column.
         if rows.iter().any(|row| is_negative(&row[amount])) {
             return Some(Self::Signed(amount));
@@ -411,11 +432,11 @@ impl AmountColumns {
                 direction_count.into_iter().partition(|value| column_names::is_credit(value) == Some(true));
             Self::BySign { amount, sign, credit, debit, other }
         };
-        let candidates = column_names::columns(Role::Sign, header).into_iter().chain(0..header.len());
+        let candidates = column_names::columns(ColumnRole::Sign, header).into_iter().chain(0..header.len());
         // Choose the column with the most direction values, even if it has no header.
         let direction_count =
             |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
-        let sign_columns = column_names::columns(Role::Sign, header);
+        let sign_columns = column_names::columns(ColumnRole::Sign, header);
         let is_confident = |sign: &usize| {
             let direction_count = direction_count(sign);
             direction_count > 0 && (direction_count == rows.len() || sign_columns.contains(sign))
@@ -483,7 +504,7 @@ fn detect_date(
     rows: &[Vec<String>],
     warnings: &mut Vec<String>,
 ) -> Option<(usize, &'static str)> {
-    for column in column_names::columns(Role::Date, header) {
+    for column in column_names::columns(ColumnRole::Date, header) {
         let dates: BTreeSet<&str> = rows.iter().map(|row| row[column].as_str()).collect();
         let fits = |format: &&&str| {
             !dates.is_empty() && dates.iter().all(|detect_date| read_date(detect_date, format).is_ok())
@@ -510,15 +531,15 @@ fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSamp
     let form = TableConfig {
         encoding,
         columns: column_names::all_column_names(),
-        width: UNNAMED_MAX,
+        width: UNNAMED_COLUMNS_MAX,
         allow_short_rows: true,
         ..TableConfig::default()
     };
     let mut table = Table::open(file, &form)?;
-    let dates = column_names::columns(Role::Date, table.header());
+    let dates = column_names::columns(ColumnRole::Date, table.header());
     let width = table.header().len();
     let mut rows = Vec::new();
-    while rows.len() < ROWS_MAX {
+    while rows.len() < SAMPLE_ROWS_MAX {
         match table.next_row() {
             Ok(None) => break,
             Ok(Some(row)) => {

@@ -9,7 +9,7 @@ use std::borrow::Cow;
 const DAYS_APART_MAX: i32 = 366;
 
 /// The maximum length of a text that may be a date, a time or a number.
-const LENGTH_MAX: usize = 40;
+const NORMALIZED_CELL_LENGTH_MAX: usize = 40;
 
 /// Month names that spreadsheets write in English and German: three-letter abbreviations and other forms.
 const MONTHS: [&[&str]; 12] = [
@@ -39,7 +39,7 @@ pub(super) fn normalize_cell<'r>(cell: &'r str, format: &str, row_date: Date) ->
     }
     // Strip the formula wrapper that makes a spreadsheet treat a number as text.
     let cell = cell.strip_prefix("=\"").and_then(|text| text.strip_suffix('"')).unwrap_or(cell);
-    if cell.len() > LENGTH_MAX || !cell.bytes().any(|byte| byte.is_ascii_digit()) {
+    if cell.len() > NORMALIZED_CELL_LENGTH_MAX || !cell.bytes().any(|byte| byte.is_ascii_digit()) {
         return tidy(cell);
     }
     let number = normalize_integer(cell).or_else(|| normalize_time(cell).map(Cow::Owned));
@@ -192,7 +192,7 @@ fn day_of_month(cell: &str) -> Option<String> {
 }
 
 /// Strips a number's trailing decimal zeros or, if it has none, pads it to two decimals: `12.50` and `12.5`.
-pub(super) fn other_decimals(cell: &str) -> Option<String> {
+pub(super) fn toggle_trailing_zeros(cell: &str) -> Option<String> {
     let (integer, decimals) = cell.split_once(['.', ','])?;
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if !is_digits(integer.strip_prefix('-').unwrap_or(integer)) || !is_digits(decimals) {
@@ -270,7 +270,7 @@ mod tests {
 
     #[test]
     fn trailing_decimal_zeros_are_added_and_stripped() {
-        let other = |cell: &str| other_decimals(cell);
+        let other = |cell: &str| toggle_trailing_zeros(cell);
         assert_eq!((other("12.50").as_deref(), other("12,5").as_deref()), (Some("12.5"), Some("12,50")));
         assert_eq!((other("12.25"), other("1.2.3"), other("x.5"), other("12")), (None, None, None, None));
     }

@@ -9,7 +9,7 @@ use crate::key::Padding;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Maximum number of ids looked up per import to determine the zero padding.
-pub(super) const PROBES_MAX: usize = 200_000;
+pub(super) const PADDING_PROBES_MAX: usize = 200_000;
 
 /// Number of rows per batch for which padding of two numbers at once is tried.
 const PAIR_PROBE_ROWS: usize = 8;
@@ -17,7 +17,7 @@ const PAIR_PROBE_ROWS: usize = 8;
 impl BatchPoster<'_> {
     /// Counts the rows that are in the ledger under zero-padded numbers, which a spreadsheet stripped when it
     /// resaved the file.
-    pub(super) fn skip_padded(
+    pub(super) fn skip_posted_with_padding(
         &mut self,
         mut requested: Vec<PendingTransfer>,
     ) -> Result<Vec<PendingTransfer>, ImportError> {
@@ -42,7 +42,7 @@ impl BatchPoster<'_> {
                 let ids = padded_ids_of(&row).into_iter().filter(|id| !self.claimed.contains(id));
                 let same = ids
                     .filter_map(|id| Some((id, Transfer { id: row.0.id, ..*existing.get(&id)? })))
-                    .find(|(_, existing)| self.is_same(existing, &row.0));
+                    .find(|(_, existing)| self.is_same_transfer(existing, &row.0));
                 match same {
                     Some((id, existing)) => {
                         self.claimed.insert(id);
@@ -80,7 +80,7 @@ impl BatchPoster<'_> {
             let existing = self.lookup_transfers(&ids)?;
             let found = candidates.drain(..).find(|(id, _, transfer)| {
                 let stored = existing.get(id).map(|existing| Transfer { id: transfer.id, ..*existing });
-                stored.is_some_and(|stored| self.is_same(&stored, transfer))
+                stored.is_some_and(|stored| self.is_same_transfer(&stored, transfer))
             });
             if let Some((_, padding, _)) = found {
                 return Ok(Some(padding));

@@ -16,7 +16,7 @@ pub const NAMED_PAYEES_MAX: usize = 2_000;
 /// Distinct pairs of a credited account and the name that an item gives to its holder.
 pub type NamedPayees = BTreeSet<(AccountId, String)>;
 
-fn collect(source: &mut dyn ItemSource) -> Result<NamedPayees, FileStoreError> {
+fn collect_named_payees(source: &mut dyn ItemSource) -> Result<NamedPayees, FileStoreError> {
     let mut payees = NamedPayees::new();
     while payees.len() < NAMED_PAYEES_MAX
         && let Some(element) = source.next_element()?
@@ -38,7 +38,7 @@ pub fn named_payees(path: &Path, rules: &LoadedRules) -> Result<NamedPayees, Fil
     let file = uploads::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
     let mut source =
         fen_payments::open::open(BufReader::new(file), rules.rules()).map_err(FileStoreError::from)?;
-    Ok(collect(source.as_mut())?)
+    Ok(collect_named_payees(source.as_mut())?)
 }
 
 impl PaymentFiles<'_> {
@@ -49,6 +49,6 @@ impl PaymentFiles<'_> {
     pub fn named_payees(&self, entry: &BatchEntry) -> Result<NamedPayees, FilesError> {
         let stored = self.store.find(entry)?;
         let mut source = stored.source()?;
-        Ok(collect(source.as_mut())?)
+        Ok(collect_named_payees(source.as_mut())?)
     }
 }
