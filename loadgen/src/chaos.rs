@@ -128,7 +128,7 @@ impl ProgressWatch for OutageMonitor {
 /// Returns an error if the data directory or a process fails, or if the cluster stops responding permanently.
 pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -> LoadResult<ChaosOutcome> {
     let mut run_dir = RunDir::open(config.data.as_deref())?;
-    let result = runner(config, program, run_dir.path(), report);
+    let result = run_rounds(config, program, run_dir.path(), report);
     if !result.as_ref().is_ok_and(|outcome| outcome.faults.is_empty()) {
         run_dir.keep();
         report(&format!("the nodes' data and logs are retained in {}", run_dir.path().display()));
@@ -136,7 +136,7 @@ pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -
     result
 }
 
-fn runner(
+fn run_rounds(
     config: &ChaosConfig,
     program: &Path,
     run_dir: &Path,

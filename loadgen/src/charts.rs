@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 const WIDTH: f64 = 900.0;
 const HEIGHT: f64 = 220.0;
-const LEFT: f64 = 80.0;
-const BOTTOM: f64 = 28.0;
-const TOP: f64 = 12.0;
+const MARGIN_LEFT: f64 = 80.0;
+const MARGIN_BOTTOM: f64 = 28.0;
+const MARGIN_TOP: f64 = 12.0;
 
 /// A time series with a fixed step.
 #[derive(Clone, Debug)]
@@ -22,7 +22,7 @@ pub struct ChartLine<'a> {
 }
 
 /// Rounds `largest` up to 1, 2 or 5 times a power of ten.
-fn ceiling(largest: f64) -> f64 {
+fn round_axis_max(largest: f64) -> f64 {
     if largest <= 0.0 {
         return 1.0;
     }
@@ -53,11 +53,15 @@ fn svg_header(title: &str) -> String {
 /// Draws labelled horizontal grid lines at each quarter of `top`.
 fn grid(svg: &mut String, top: f64, unit: &str) {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
-        let y = HEIGHT - BOTTOM - quarter * (HEIGHT - BOTTOM - TOP);
+        let y = HEIGHT - MARGIN_BOTTOM - quarter * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
         let value = short(top * quarter);
-        let line = format!("<line class=\"grid\" x1=\"{LEFT}\" y1=\"{y:.1}\" x2=\"{WIDTH}\" y2=\"{y:.1}\"/>");
-        let text =
-            format!("<text x=\"{:.1}\" y=\"{:.1}\" class=\"end\">{value} {unit}</text>", LEFT - 6.0, y + 4.0);
+        let line =
+            format!("<line class=\"grid\" x1=\"{MARGIN_LEFT}\" y1=\"{y:.1}\" x2=\"{WIDTH}\" y2=\"{y:.1}\"/>");
+        let text = format!(
+            "<text x=\"{:.1}\" y=\"{:.1}\" class=\"end\">{value} {unit}</text>",
+            MARGIN_LEFT - 6.0,
+            y + 4.0
+        );
         let _infallible = writeln!(svg, "{line}{text}");
     }
 }
@@ -65,26 +69,26 @@ fn grid(svg: &mut String, top: f64, unit: &str) {
 /// Draws a line chart with the area below it filled.
 pub fn line(chart: &ChartLine<'_>) -> String {
     let largest = chart.values.iter().copied().fold(0.0, f64::max);
-    let top = ceiling(largest);
+    let top = round_axis_max(largest);
     let mut svg = svg_header(chart.title);
     grid(&mut svg, top, chart.unit);
     let mut index = 0.0;
     let mut points = String::new();
     let count = chart.values.iter().fold(0.0, |count, _| count + 1.0);
     for value in chart.values {
-        let x = LEFT + (index + 0.5) / f64::max(count, 1.0) * (WIDTH - LEFT);
-        let y = HEIGHT - BOTTOM - value / top * (HEIGHT - BOTTOM - TOP);
+        let x = MARGIN_LEFT + (index + 0.5) / f64::max(count, 1.0) * (WIDTH - MARGIN_LEFT);
+        let y = HEIGHT - MARGIN_BOTTOM - value / top * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
         let _infallible = write!(points, "{x:.1},{y:.1} ");
         index += 1.0;
     }
-    let base = HEIGHT - BOTTOM;
+    let base = HEIGHT - MARGIN_BOTTOM;
     let _infallible = writeln!(
         svg,
-        "<polygon class=\"area\" points=\"{LEFT},{base} {points}{WIDTH},{base}\"/>\
+        "<polygon class=\"area\" points=\"{MARGIN_LEFT},{base} {points}{WIDTH},{base}\"/>\
          <polyline class=\"line\" points=\"{points}\"/>"
     );
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
-        let x = LEFT + quarter * (WIDTH - LEFT);
+        let x = MARGIN_LEFT + quarter * (WIDTH - MARGIN_LEFT);
         let anchor = if quarter < 1.0 { "start" } else { "end" };
         let seconds = short(count * chart.step * quarter);
         let y = HEIGHT - 8.0;
@@ -95,11 +99,13 @@ pub fn line(chart: &ChartLine<'_>) -> String {
 
 /// Draws measurements over the number of nodes, beside a dashed line for the linear ideal. Each point is the
 /// number of nodes, the measured value and the ideal value.
-pub fn against_ideal(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
-    let top = ceiling(points.iter().map(|[_, measured, ideal]| measured.max(*ideal)).fold(0.0, f64::max));
+pub fn scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
+    let top =
+        round_axis_max(points.iter().map(|[_, measured, ideal]| measured.max(*ideal)).fold(0.0, f64::max));
     let nodes_max = points.iter().map(|point| point[0]).fold(1.0, f64::max);
-    let x_of = |nodes: f64| LEFT + nodes / nodes_max * (WIDTH - LEFT - 40.0);
-    let y_of = |value: f64| HEIGHT - BOTTOM - value.max(0.0) / top * (HEIGHT - BOTTOM - TOP);
+    let x_of = |nodes: f64| MARGIN_LEFT + nodes / nodes_max * (WIDTH - MARGIN_LEFT - 40.0);
+    let y_of =
+        |value: f64| HEIGHT - MARGIN_BOTTOM - value.max(0.0) / top * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
     let mut svg = svg_header(title);
     grid(&mut svg, top, unit);
     for (class, column) in [("ideal", 2), ("line", 1)] {
@@ -115,24 +121,24 @@ pub fn against_ideal(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
              <text x=\"{x:.1}\" y=\"{below}\" class=\"mid\">{nodes} nodes</text>"
         );
     }
-    let (x, y) = (LEFT + 8.0, TOP + 14.0);
+    let (x, y) = (MARGIN_LEFT + 8.0, MARGIN_TOP + 14.0);
     let _infallible = writeln!(svg, "<text x=\"{x}\" y=\"{y}\">solid: measured; dashed: linear ideal</text>");
     svg + "</svg>\n"
 }
 
 /// Draws a bar chart with one bar per name.
-pub fn bars(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
-    let top = ceiling(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
+pub fn bar_chart(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
+    let top = round_axis_max(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
     let mut svg = svg_header(title);
     grid(&mut svg, top, unit);
     let count = values.iter().fold(0.0, |count, _| count + 1.0);
-    let slot_width = (WIDTH - LEFT) / f64::max(count, 1.0);
-    let mut x = LEFT;
+    let slot_width = (WIDTH - MARGIN_LEFT) / f64::max(count, 1.0);
+    let mut x = MARGIN_LEFT;
     for (name, value) in values {
-        let height = value / top * (HEIGHT - BOTTOM - TOP);
-        let (y, width) = (HEIGHT - BOTTOM - height, slot_width * 0.5);
+        let height = value / top * (HEIGHT - MARGIN_BOTTOM - MARGIN_TOP);
+        let (y, width) = (HEIGHT - MARGIN_BOTTOM - height, slot_width * 0.5);
         let (bar, middle) = (x + slot_width * 0.25, x + slot_width * 0.5);
-        let (above, below) = (y.max(TOP + 10.0) - 3.0, HEIGHT - 8.0);
+        let (above, below) = (y.max(MARGIN_TOP + 10.0) - 3.0, HEIGHT - 8.0);
         let label = short(*value);
         let _infallible = writeln!(
             svg,
@@ -151,7 +157,7 @@ mod tests {
 
     #[test]
     fn axes_end_at_round_numbers() {
-        let maxima = [0.0, 0.3, 1.0, 18.0, 2_100_000.0].map(ceiling);
+        let maxima = [0.0, 0.3, 1.0, 18.0, 2_100_000.0].map(round_axis_max);
         assert_eq!(maxima.map(short), ["1", "0.5", "1", "20", "5 M"].map(str::to_owned));
     }
 
@@ -160,6 +166,6 @@ mod tests {
         assert!(
             line(&ChartLine { title: "nothing", unit: "/s", values: &[], step: 0.1 }).ends_with("</svg>\n")
         );
-        assert!(bars("nothing", "ms", &[]).contains("<title>nothing</title>"));
+        assert!(bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));
     }
 }

@@ -27,14 +27,14 @@ pub(crate) fn truncate_errors(mut errors: Vec<String>) -> Vec<String> {
 
 /// The expected balances of one account.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-struct Sums {
+struct ExpectedBalances {
     debits_pending: u64,
     debits_posted: u64,
     credits_pending: u64,
     credits_posted: u64,
 }
 
-impl Sums {
+impl ExpectedBalances {
     fn matches(&self, account: &Account) -> bool {
         let amount = |sum: u64| Amount::new(u128::from(sum));
         account.debits_pending == amount(self.debits_pending)
@@ -48,7 +48,7 @@ impl Sums {
 #[derive(Clone, Debug)]
 pub struct Expected {
     workload: Workload,
-    sums: Vec<Sums>,
+    sums: Vec<ExpectedBalances>,
     created: u64,
     is_shared: bool,
 }
@@ -62,7 +62,7 @@ impl Expected {
     pub fn new(workload: Workload) -> Self {
         Self {
             workload,
-            sums: vec![Sums::default(); index(workload.account_count())],
+            sums: vec![ExpectedBalances::default(); index(workload.account_count())],
             created: 0,
             is_shared: false,
         }

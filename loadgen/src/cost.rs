@@ -180,7 +180,7 @@ const DAYS_PER_YEAR: f64 = 365.0;
 
 /// Default network bytes per transfer to each additional replica, if no run measured them: the 128-byte
 /// record plus its share of the framing.
-const WIRE_BYTES: f64 = 130.0;
+const DEFAULT_NETWORK_BYTES_PER_TRANSFER: f64 = 130.0;
 
 /// The resources that an account needs on each replica besides its record and its transfers, such as for loans.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
@@ -223,7 +223,7 @@ pub fn cost_with(capacity: &Capacity, prices: &Prices, load: &AccountLoad) -> Co
     let extra_disk_gigabytes = (disk_gigabytes - nodes * usable_disk).max(0.0);
     let bytes_per_transfer = match capacity.network_per_transfer.mean {
         measured if measured > 0.0 => measured,
-        _ => WIRE_BYTES * (usage.replicas - 1.0).max(0.0),
+        _ => DEFAULT_NETWORK_BYTES_PER_TRANSFER * (usage.replicas - 1.0).max(0.0),
     };
     let cross_shard = usage.cross_shard_multiplier(capacity, CROSS_SHARD_RECORDS);
     let network_gigabytes = transfers_per_year * bytes_per_transfer * cross_shard / 1e9;

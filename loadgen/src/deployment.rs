@@ -186,7 +186,7 @@ impl Deployment {
         let first = account_id(plan.base());
         match cluster.accounts(&[first])?.first() {
             Some(Some(_)) => Err(LoadError::Parameter(format!(
-                "--seed {}: the cluster has the accounts of a run with this seed already; choose another",
+                "--seed {}: the cluster already has accounts from a run with this seed; choose another",
                 plan.seed
             ))),
             _ => Ok(()),

@@ -232,7 +232,7 @@ impl Driver<'_> {
         let mut result = DriveResult::default();
         match self.load.rate {
             None => self.closed_loop(clients, &mut result)?,
-            Some(rate) => self.at_rate(clients, rate.max(1), &mut result)?,
+            Some(rate) => self.open_loop_at_rate(clients, rate.max(1), &mut result)?,
         }
         result.client_cpu = thread_cpu();
         Ok(result)
@@ -259,7 +259,7 @@ impl Driver<'_> {
         }
     }
 
-    fn at_rate(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
+    fn open_loop_at_rate(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         for &client in clients.iter().cycle() {
             let Some(batch) = self.claim_next() else { break };

@@ -1,9 +1,9 @@
 //! Renders a report as a single self-contained HTML file.
 
-use crate::charts::{ChartLine, bars, line};
+use crate::charts::{ChartLine, bar_chart, line};
 use crate::compare;
 use crate::measure::to_f64;
-use crate::report::{RunReport, lines, rate_unit, verified, with_separators};
+use crate::report::{RunReport, lines, rate_unit, verification_summary, with_separators};
 use crate::timing::{Latency, SLICE, milliseconds};
 use std::fmt::Write as _;
 
@@ -32,16 +32,16 @@ pub fn page(report: &RunReport) -> String {
     let mut page = head(&name);
     page += &summary(report);
     if !report.slices.is_empty() {
-        page += &over_time(report);
+        page += &time_series_charts(report);
     }
     if !report.phases.is_empty() {
         page += &phases(report);
     }
     if let Some(latency) = &report.latency_ms {
-        page += &latencies("Command latency", latency);
+        page += &latency_chart("Command latency", latency);
     }
     if let Some(latency) = &report.read_latency_ms {
-        page += &latencies("Read latency", latency);
+        page += &latency_chart("Read latency", latency);
     }
     if !report.disk_parts.is_empty() {
         let parts: Vec<(&str, f64)> = report
@@ -50,7 +50,7 @@ pub fn page(report: &RunReport) -> String {
             .map(|(name, bytes)| (name.as_str(), to_f64(*bytes) / 1_048_576.0))
             .collect();
         page += "<h2>Disk after the run</h2>\n";
-        page += &bars("Disk after the run", "MiB", &parts);
+        page += &bar_chart("Disk after the run", "MiB", &parts);
     }
     page += "<h2>Figures</h2>\n<table>\n";
     for (name, value) in lines(report) {
@@ -113,10 +113,10 @@ fn summary(report: &RunReport) -> String {
         (Some(rate), None) => format!("{} {}/s", with_separators(rate), rate_unit(report)),
         (None, None) => "no rate: debug builds are not measured".to_owned(),
     };
-    format!("<p class=\"rate\">{rate}</p>\n<p>Verified: {}.</p>\n", verified(report))
+    format!("<p class=\"rate\">{rate}</p>\n<p>Verified: {}.</p>\n", verification_summary(report))
 }
 
-fn over_time(report: &RunReport) -> String {
+fn time_series_charts(report: &RunReport) -> String {
     let step = SLICE.as_secs_f64();
     // Drop the last slice: it is usually partial, so its rate would be misleading.
     let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
@@ -140,7 +140,7 @@ fn phases(report: &RunReport) -> String {
         .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, to_f64)))
         .collect();
     let mut table = "<h2>Done a second, part by part</h2>\n".to_owned();
-    table += &bars("Throughput by phase", "/s", &rates);
+    table += &bar_chart("Throughput by phase", "/s", &rates);
     table += "<table><tr><th></th><th>done</th><th>seconds</th><th>a second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
     for phase in &report.phases {
         let latency = |percentile: fn(&Latency) -> f64| {
@@ -161,10 +161,10 @@ fn phases(report: &RunReport) -> String {
     table + "</table>\n"
 }
 
-fn latencies(title: &str, latency: &Latency) -> String {
+fn latency_chart(title: &str, latency: &Latency) -> String {
     let Latency { p50, p90, p99, p999, max } = *latency;
     let values = [("p50", p50), ("p90", p90), ("p99", p99), ("p99.9", p999), ("max", max)];
-    format!("<h2>{title}</h2>\n{}", bars(title, "ms", &values))
+    format!("<h2>{title}</h2>\n{}", bar_chart(title, "ms", &values))
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ const FIRST_PERIOD_DAYS: u64 = 31;
 pub const DUE_DAYS: u64 = 30;
 
 /// The deposit account's code in the chart of accounts.
-const DEPOSIT: Code = Code::new(2);
+const DEPOSIT_ACCOUNT_CODE: Code = Code::new(2);
 
 /// One borrower in this many has no funds when the instalment falls due.
 const UNFUNDED_ONE_IN: u64 = 100;
@@ -140,12 +140,12 @@ impl Borrowers {
 
     /// Returns the id of a borrower's deposit account.
     pub fn account_id(&self, number: u64) -> AccountId {
-        AccountId::new(customer(self.base + number) | 1)
+        AccountId::new(customer_id_prefix(self.base + number) | 1)
     }
 
     /// Returns the id of the loan that a borrower takes after `round` earlier loans.
     pub fn loan_id(&self, number: u64, round: u64) -> LoanId {
-        customer(self.base + number) | u128::from(2 + round)
+        customer_id_prefix(self.base + number) | u128::from(2 + round)
     }
 
     /// Returns the deposit accounts in chunks that each fit into one command.
@@ -164,9 +164,9 @@ pub const PRODUCT: ProductId = 101;
 /// Builds a borrower's deposit account, which cannot be overdrawn.
 fn account(number: u64) -> Account {
     Account {
-        id: AccountId::new(customer(number) | 1),
+        id: AccountId::new(customer_id_prefix(number) | 1),
         ledger: YUAN,
-        code: DEPOSIT,
+        code: DEPOSIT_ACCOUNT_CODE,
         flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
         ..Account::default()
     }
@@ -174,7 +174,7 @@ fn account(number: u64) -> Account {
 
 /// Returns a customer's id prefix, distributed like a hash. The lower 64 bits number the customer's accounts
 /// and loans.
-fn customer(number: u64) -> u128 {
+fn customer_id_prefix(number: u64) -> u128 {
     u128::from((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)) << 64
 }
 

@@ -1,6 +1,6 @@
 //! Describes the machine on which a run took place, so that reports can be compared.
 
-use crate::measure::kibibytes;
+use crate::measure::parse_kb_field_as_bytes;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -35,7 +35,7 @@ impl Machine {
         Self {
             processor: cpu_model,
             processors: u64::try_from(cpu_count).unwrap_or(1),
-            memory_bytes: kibibytes(&read("/proc/meminfo"), "MemTotal:"),
+            memory_bytes: parse_kb_field_as_bytes(&read("/proc/meminfo"), "MemTotal:"),
             kernel: read("/proc/sys/kernel/osrelease").trim().to_owned(),
             file_system: file_system(data_dir).to_owned(),
         }

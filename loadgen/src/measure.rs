@@ -40,7 +40,10 @@ pub struct ResidentMemory {
 /// Reads resident memory from `/proc/self/status`. Returns zeros if the file does not exist.
 pub fn resident() -> ResidentMemory {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    ResidentMemory { current: kibibytes(&status, "VmRSS:"), peak: kibibytes(&status, "VmHWM:") }
+    ResidentMemory {
+        current: parse_kb_field_as_bytes(&status, "VmRSS:"),
+        peak: parse_kb_field_as_bytes(&status, "VmHWM:"),
+    }
 }
 
 /// Resets the peak resident memory. Has no effect if the kernel does not support it.
@@ -49,7 +52,7 @@ pub fn reset_peak() {
 }
 
 /// Parses a line such as `VmRSS:     1234 kB` and returns its value in bytes.
-pub(crate) fn kibibytes(text: &str, name: &str) -> u64 {
+pub(crate) fn parse_kb_field_as_bytes(text: &str, name: &str) -> u64 {
     let line = text.lines().find_map(|line| line.strip_prefix(name));
     let value =
         line.and_then(|line| line.split_whitespace().next()).and_then(|field| field.parse::<u64>().ok());
@@ -109,9 +112,9 @@ impl Usage {
         let (status, io) = (text("status"), text("io"));
         let written = io.lines().find_map(|line| line.strip_prefix("write_bytes:"));
         Self {
-            resident: kibibytes(&status, "VmRSS:"),
-            resident_peak: kibibytes(&status, "VmHWM:"),
-            cpu: ticks(&text("stat")),
+            resident: parse_kb_field_as_bytes(&status, "VmRSS:"),
+            resident_peak: parse_kb_field_as_bytes(&status, "VmHWM:"),
+            cpu: parse_cpu_time(&text("stat")),
             written: written.and_then(|field| field.trim().parse().ok()).unwrap_or(0),
         }
     }
@@ -119,7 +122,7 @@ impl Usage {
 
 /// Returns the CPU time of a process, in steps of 10 ms, or zero if it has exited.
 pub(crate) fn process_ticks(process: u32) -> Duration {
-    ticks(&std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default())
+    parse_cpu_time(&std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default())
 }
 
 /// Waits until `processes` processes have finished their background work, such as indexing, compaction and
@@ -149,7 +152,7 @@ pub fn wait_for_background_work(processes: u32, usage: impl Fn() -> Usage) -> (D
 
 /// Parses user and system time from `/proc/N/stat`: fields 14 and 15, in hundredths of a second. The name in
 /// field 2 may contain any character, but ends at the last parenthesis.
-fn ticks(stat: &str) -> Duration {
+fn parse_cpu_time(stat: &str) -> Duration {
     let after = stat.rsplit_once(')').map_or("", |(_, after)| after);
     let ticks: u64 =
         after.split_whitespace().skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
@@ -185,7 +188,7 @@ mod tests {
     #[test]
     fn usage_is_read_by_process_id() {
         let stat = "7 (a) b) R 1 1 1 0 -1 0 1 0 0 0 150 50 0 0 20 0 1";
-        assert_eq!(ticks(stat), Duration::from_secs(2));
+        assert_eq!(parse_cpu_time(stat), Duration::from_secs(2));
         assert!(Usage::of_all(&[std::process::id(), u32::MAX]).resident > 100_000);
     }
 

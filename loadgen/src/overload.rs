@@ -199,7 +199,8 @@ fn all_created(reply: &wire::PackedResults) -> bool {
     records::unpack_results(&reply.results).is_some_and(|results| results.iter().all(is_created))
 }
 
-/// Sends for `duration`: one command per interval if there is one, and otherwise whenever a response arrives.
+/// Sends commands for the plan's duration: one per `interval` if it is set, and otherwise whenever a response
+/// arrives.
 async fn offer(send: &mut SendCommand, plan: &OverloadPlan<'_>, interval: Option<Duration>) -> OutcomeCounts {
     let window = match interval {
         Some(_) => (BACKLOG_TRANSFERS_MAX / plan.batch).min(BACKLOG_COMMANDS_MAX),

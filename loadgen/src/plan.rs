@@ -301,26 +301,29 @@ impl Plan {
             (events_max(), "transfers")
         };
         if self.batch == 0 || self.batch > batch {
-            return invalid(format!("--batch {}: a command holds 1 to {batch} {item_name}", self.batch));
+            return invalid(format!("--batch {}: must be 1 to {batch} {item_name} per command", self.batch));
         }
         if has_loans && self.loans < 30 {
-            return invalid(format!("--loans {}: at least one for each of 30 due days", self.loans));
+            return invalid(format!(
+                "--loans {}: must be at least 30, one for each of 30 due days",
+                self.loans
+            ));
         }
         if self.loans > 1_000_000_000 {
-            return invalid(format!("--loans {}: 1 to 1,000,000,000 can be driven", self.loans));
+            return invalid(format!("--loans {}: must be at most 1,000,000,000", self.loans));
         }
         if !(2..=100_000_000).contains(&self.accounts) {
-            return invalid(format!("--accounts {}: 2 to 100,000,000 can be driven", self.accounts));
+            return invalid(format!("--accounts {}: must be 2 to 100,000,000", self.accounts));
         }
         let generates_own_load = has_loans || self.scenario == Scenario::Interest;
         if (self.transfers == 0 && !generates_own_load) || self.transfers > TRANSFERS_MAX {
-            return invalid(format!("--transfers {}: 1 to 100,000,000,000 can be sent", self.transfers));
+            return invalid(format!("--transfers {}: must be 1 to 100,000,000,000", self.transfers));
         }
         if self.rejected_percent > 100 || self.cross_shard_percent.is_some_and(|percent| percent > 100) {
-            return invalid("--refused and --crossing are per cent: 0 to 100".to_owned());
+            return invalid("--refused and --crossing must be percentages from 0 to 100".to_owned());
         }
         if !(1..=1_024).contains(&self.clients) || !(1..=64).contains(&self.in_flight) {
-            return invalid("--clients is 1 to 1,024, --under-way 1 to 64".to_owned());
+            return invalid("--clients must be 1 to 1,024, and --under-way 1 to 64".to_owned());
         }
         if self.scenario == Scenario::Receivables && (!self.batch.is_multiple_of(2) || self.accounts < 30) {
             return invalid(
@@ -338,7 +341,7 @@ impl Plan {
         }
         self.check_cluster()?;
         if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
-            return invalid("--rate: 1 to 10,000,000 commands a second".to_owned());
+            return invalid("--rate must be 1 to 10,000,000 commands per second".to_owned());
         }
         if self.seed == 0 {
             return invalid("--seed must not be 0".to_owned());
@@ -349,10 +352,10 @@ impl Plan {
     fn check_cluster(&self) -> LoadResult<()> {
         let invalid = |message: &str| Err(LoadError::Parameter(message.to_owned()));
         if ![1, 3, 5].contains(&self.replicas) {
-            return invalid("--replicas is 1, 3 or 5");
+            return invalid("--replicas must be 1, 3 or 5");
         }
         if !(1..=64).contains(&self.shards) {
-            return invalid("--shards: 1 to 64 can be started");
+            return invalid("--shards must be 1 to 64");
         }
         if (self.is_embedded() && self.shards > 1)
             || (self.replicas == 1 && self.scenario == Scenario::Failover)
@@ -360,10 +363,10 @@ impl Plan {
             return invalid("shards and failover require a cluster: pass --replicas 3");
         }
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
-            return invalid("--crossing needs shards to cross between: pass --replicas 3 --shards 2");
+            return invalid("--crossing requires at least two shards: pass --replicas 3 --shards 2");
         }
         if !(1..=64).contains(&self.processes) {
-            return invalid("--processes is 1 to 64");
+            return invalid("--processes must be 1 to 64");
         }
         let is_transfer_scenario =
             matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);

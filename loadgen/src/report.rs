@@ -230,7 +230,7 @@ pub fn format_size(bytes: u64) -> String {
 }
 
 /// Describes what verification of the run established.
-pub(crate) fn verified(report: &RunReport) -> &'static str {
+pub(crate) fn verification_summary(report: &RunReport) -> &'static str {
     if report.replicas > 1 {
         "every account matches the acknowledged operations exactly, and all replicas are identical \
          and pass the audit"
@@ -257,7 +257,7 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
             "parameters",
             format!(
                 "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, {} fields, seed {}",
-                population(report),
+                describe_accounts(report),
                 with_separators(u64::from(report.batch)),
                 if report.processes > 1 {
                     format!("{} processes of ", report.processes)
@@ -356,7 +356,7 @@ fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)>
     ]
 }
 
-fn population(report: &RunReport) -> String {
+fn describe_accounts(report: &RunReport) -> String {
     if report.loans > 0 {
         let due = if report.all_due { ", all due on one day" } else { "" };
         return format!("{} borrowers with an account and a loan each{due}", with_separators(report.loans));
@@ -418,7 +418,7 @@ impl fmt::Display for RunReport {
             writeln!(f, "  {name:<12}{text}")?;
         }
         if self.verified {
-            writeln!(f, "  verified    {}", verified(self))?;
+            writeln!(f, "  verified    {}", verification_summary(self))?;
             if self.build == "debug" {
                 writeln!(f, "  no rate     debug builds are not measured; build with --release")?;
             } else if self.build == "quick" {

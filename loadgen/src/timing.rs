@@ -8,7 +8,7 @@ use std::time::Duration;
 pub const SLICE: Duration = Duration::from_millis(100);
 
 /// One hour, the maximum recorded latency. Longer ones are clamped to it.
-const MICROSECONDS_MAX: u64 = 3_600_000_000;
+const LATENCY_US_MAX: u64 = 3_600_000_000;
 
 /// The metrics of one interval of the time series.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
@@ -36,7 +36,7 @@ pub struct TimingSnapshot {
 
 impl Default for Timing {
     fn default() -> Self {
-        let histogram = Histogram::new_with_bounds(1, MICROSECONDS_MAX, 3);
+        let histogram = Histogram::new_with_bounds(1, LATENCY_US_MAX, 3);
         Self { histogram: histogram.expect("the bounds are in range"), slices: Vec::new() }
     }
 }
@@ -45,7 +45,7 @@ impl Timing {
     /// Records a response for `completed` transfers that arrived `elapsed` after the start with the given
     /// `latency`.
     pub fn record(&mut self, elapsed: Duration, latency: Duration, completed: u64) {
-        let microseconds = u64::try_from(latency.as_micros()).unwrap_or(MICROSECONDS_MAX);
+        let microseconds = u64::try_from(latency.as_micros()).unwrap_or(LATENCY_US_MAX);
         self.histogram.saturating_record(microseconds);
         let slice = usize::try_from(elapsed.as_millis() / SLICE.as_millis()).unwrap_or(usize::MAX);
         if self.slices.len() <= slice {

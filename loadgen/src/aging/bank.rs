@@ -17,7 +17,7 @@ use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate};
 
 pub(super) const DAYS_PER_YEAR: u64 = 365;
 
-const PERIODS: [u16; 3] = [3, 6, 12];
+const INSTALMENT_COUNTS: [u16; 3] = [3, 6, 12];
 /// The mean term of a loan. Disbursing this share of the portfolio each day keeps it constant.
 const MEAN_TERM_DAYS: u64 = 213;
 /// Every loan has ended this many days after its disbursement.
@@ -26,7 +26,7 @@ const WRITTEN_OFF_ONE_IN: u64 = 100;
 const WRITTEN_OFF_AFTER_DAYS: u64 = 45;
 /// 5 January 2026.
 const FIRST_DAY: i32 = 20_458;
-const BATCH: usize = 1_024;
+const BATCH_SIZE: usize = 1_024;
 const PRODUCT: u128 = 101;
 const YUAN: LedgerCode = LedgerCode::new(156);
 const CODE: Code = Code::new(1);
@@ -76,7 +76,7 @@ impl AgingBank {
         if self.has_random_ids { u128::from(hash_of(id)) << 88 | id } else { id }
     }
 
-    fn expect(&mut self, is_met: bool, problem: impl FnOnce() -> String) {
+    fn record_problem_unless(&mut self, is_met: bool, problem: impl FnOnce() -> String) {
         if !is_met && self.problems.len() < 10 {
             self.problems.push(problem());
         }
@@ -87,9 +87,9 @@ impl AgingBank {
         let failed = |error: &dyn std::fmt::Display| LoadError::Accounts(error.to_string());
         let cash = Account { id: CASH, ledger: YUAN, code: CODE, ..Account::default() };
         ledger.create_accounts(&[cash])?.all_created().map_err(|error| failed(&error))?;
-        for first in (0..self.borrowers).step_by(BATCH) {
+        for first in (0..self.borrowers).step_by(BATCH_SIZE) {
             let (mut accounts, mut deposits) = (Vec::new(), Vec::new());
-            for number in (first..self.borrowers).take(BATCH) {
+            for number in (first..self.borrowers).take(BATCH_SIZE) {
                 let id = self.account(number);
                 accounts.push(Account { id, flags: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS, ..cash });
                 deposits.push(Transfer {
@@ -123,7 +123,7 @@ impl AgingBank {
             account_id: self.account(number),
             amount: Amount::new(100_000 + u128::from(random % 2_900_000)),
             terms: SpecifiedTerms {
-                periods: Some(PERIODS[usize::try_from(number % 3).unwrap_or(0)]),
+                periods: Some(INSTALMENT_COUNTS[usize::try_from(number % 3).unwrap_or(0)]),
                 ..SpecifiedTerms::default()
             },
             ..Opening::default()
@@ -137,12 +137,14 @@ impl AgingBank {
     }
 
     fn send(&mut self, ledger: &Ledger, orders: &[LoanOrder], expected: LoanStatus) -> LoadResult<()> {
-        for batch in orders.chunks(BATCH) {
+        for batch in orders.chunks(BATCH_SIZE) {
             let reply = ledger.loans(&LoanCommand::Orders(batch.to_vec()))?;
             let outcomes = if let LoanReply::Orders(outcomes) = reply { outcomes } else { Vec::new() };
             let other = outcomes.iter().map(|outcome| outcome.status).find(|status| *status != expected);
             let is_met = outcomes.len() == batch.len() && other.is_none();
-            self.expect(is_met, || format!("a loan operation returned {other:?} instead of {expected:?}"));
+            self.record_problem_unless(is_met, || {
+                format!("a loan operation returned {other:?} instead of {expected:?}")
+            });
         }
         Ok(())
     }
@@ -171,7 +173,9 @@ impl AgingBank {
             ledger.loans(&LoanCommand::DayEnd { through: date(day), loans_max: 0 })?
         {
             let status = reply.outcome.status;
-            self.expect(status == LoanStatus::Created, || format!("day-end returned {status:?}"));
+            self.record_problem_unless(status == LoanStatus::Created, || {
+                format!("day-end returned {status:?}")
+            });
             operations += u64::from(reply.loans);
             if reply.is_done {
                 break;
@@ -185,7 +189,7 @@ impl AgingBank {
         let first_day = (0..self.day).find(|day| self.first_loan_of(day + 1) > 0).unwrap_or(0);
         let first = self.disbursement(first_day, 0);
         let is_known = ledger.lookup_loans(&[first.loan_id])?.iter().all(Option::is_some);
-        self.expect(is_known, || "the first loan is not found".to_owned());
+        self.record_problem_unless(is_known, || "the first loan is not found".to_owned());
         self.send(ledger, &[first], LoanStatus::Exists)?;
         self.problems.extend(ledger.audit()?.faults.into_iter().take(10));
         let portfolio = ledger.portfolio()?;
@@ -195,7 +199,9 @@ impl AgingBank {
                 && product.given_up.loans == self.written_off
                 && product.open.loans <= recent
         });
-        self.expect(is_complete, || "the portfolio does not match the loans that were disbursed".to_owned());
+        self.record_problem_unless(is_complete, || {
+            "the portfolio does not match the loans that were disbursed".to_owned()
+        });
         Ok(portfolio)
     }
 }

@@ -58,7 +58,7 @@ pub enum ChaosFault {
 
 impl ChaosFault {
     /// The faults that need only processes and files.
-    const PLAIN: [Self; 10] = [
+    const UNSANDBOXED: [Self; 10] = [
         Self::KillLeader,
         Self::KillFollower,
         Self::KillAll,
@@ -77,7 +77,10 @@ impl ChaosFault {
     /// Returns all faults that this environment supports.
     pub(super) fn all(is_sandboxed: bool) -> impl Iterator<Item = Self> {
         let clock = Some(Self::ClockAhead).filter(|_| has_faketime());
-        Self::PLAIN.into_iter().chain(clock).chain(Self::SANDBOXED.into_iter().filter(move |_| is_sandboxed))
+        Self::UNSANDBOXED
+            .into_iter()
+            .chain(clock)
+            .chain(Self::SANDBOXED.into_iter().filter(move |_| is_sandboxed))
     }
 
     /// Returns a human-readable description.
@@ -153,16 +156,16 @@ impl FaultInjector<'_> {
         let outbound = |index: usize| others(index).map(move |other| (index, other));
         let inbound = |index: usize| others(index).map(move |other| (other, index));
         match fault_kind {
-            ChaosFault::KillLeader => self.kill(vec![leader_index]),
-            ChaosFault::KillFollower => self.kill(vec![follower_index]),
-            ChaosFault::KillAll => self.kill((0..size).collect()),
+            ChaosFault::KillLeader => self.kill_and_restart(vec![leader_index]),
+            ChaosFault::KillFollower => self.kill_and_restart(vec![follower_index]),
+            ChaosFault::KillAll => self.kill_and_restart((0..size).collect()),
             ChaosFault::StopLeader => self.pause_nodes(&[leader_index]),
             ChaosFault::StopFollower => self.pause_nodes(&[follower_index]),
             ChaosFault::StopAll => self.pause_nodes(&(0..size).collect::<Vec<_>>()),
             ChaosFault::RollingRestart => (0..size).try_for_each(|index| self.restart(index, &[])),
             ChaosFault::BusyDisk => self.keep_disk_busy(),
             ChaosFault::ClockAhead => {
-                self.restart(follower_index, &HOUR_AHEAD)?;
+                self.restart(follower_index, &CLOCK_HOUR_AHEAD_PREFIX)?;
                 self.rng.pause(200, 1_000);
                 self.restart(follower_index, &[])
             }
@@ -184,7 +187,7 @@ impl FaultInjector<'_> {
     }
 
     /// Kills nodes and restarts them in random order.
-    fn kill(&mut self, mut nodes: Vec<usize>) -> LoadResult<()> {
+    fn kill_and_restart(&mut self, mut nodes: Vec<usize>) -> LoadResult<()> {
         for index in &nodes {
             self.processes.kill(*index);
         }
@@ -313,10 +316,11 @@ impl FaultInjector<'_> {
 }
 
 /// The command prefix that runs a program with its clock one hour ahead. Requires the `faketime` package.
-const HOUR_AHEAD: [&str; 3] = ["faketime", "-f", "+3600s"];
+const CLOCK_HOUR_AHEAD_PREFIX: [&str; 3] = ["faketime", "-f", "+3600s"];
 
 fn has_faketime() -> bool {
-    let probe = Command::new(HOUR_AHEAD[0]).args(&HOUR_AHEAD[1..]).arg("true").status();
+    let probe =
+        Command::new(CLOCK_HOUR_AHEAD_PREFIX[0]).args(&CLOCK_HOUR_AHEAD_PREFIX[1..]).arg("true").status();
     probe.is_ok_and(|status| status.success())
 }
 

@@ -24,10 +24,10 @@ const CLIENT_ADDRESS: &str = "10.77.0.254/24";
 pub const FIRST_NODE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 /// The mount point of the small disk inside the sandbox: a directory that exists on every machine and that
 /// the run does not otherwise use.
-const SMALL_DISK: &str = "/dev/shm";
+const SMALL_DISK_MOUNT_POINT: &str = "/dev/shm";
 /// Large enough for a log, several checkpoints and hours of journal, at 0.3 GB per million transfers. Memory
 /// is consumed only as it fills.
-const SMALL_SIZE: &str = "size=12g";
+const SMALL_DISK_SIZE_OPTION: &str = "size=12g";
 /// Maximum attempts to fill the disk. A concurrent write can make an attempt fail.
 const FILL_ATTEMPTS_MAX: usize = 100;
 /// Time limit for creating a namespace, which succeeds almost immediately or not at all.
@@ -152,10 +152,19 @@ impl Sandbox {
             network.run(&["ip", "link", "set", "lo", "up"])?;
             networks.push(network);
         }
-        run_tool(Command::new("mount").args(["-t", "tmpfs", "-o", SMALL_SIZE, "fen", SMALL_DISK]))?;
-        std::os::unix::fs::symlink(SMALL_DISK, small_disk_link).map_err(|error| LoadError::DataDir {
-            path: small_disk_link.to_owned(),
-            message: format!("cannot be created: {error}"),
+        run_tool(Command::new("mount").args([
+            "-t",
+            "tmpfs",
+            "-o",
+            SMALL_DISK_SIZE_OPTION,
+            "fen",
+            SMALL_DISK_MOUNT_POINT,
+        ]))?;
+        std::os::unix::fs::symlink(SMALL_DISK_MOUNT_POINT, small_disk_link).map_err(|error| {
+            LoadError::DataDir {
+                path: small_disk_link.to_owned(),
+                message: format!("cannot be created: {error}"),
+            }
         })?;
         Ok(Self { networks })
     }
@@ -188,10 +197,10 @@ impl Sandbox {
     pub fn fill(&self) -> LoadResult<()> {
         let fill = || {
             let fault = |error: rustix::io::Errno| LoadError::DataDir {
-                path: SMALL_DISK.into(),
+                path: SMALL_DISK_MOUNT_POINT.into(),
                 message: format!("cannot determine its free space: {error}"),
             };
-            let disk = rustix::fs::statfs(SMALL_DISK).map_err(fault)?;
+            let disk = rustix::fs::statfs(SMALL_DISK_MOUNT_POINT).map_err(fault)?;
             resize(&format!("nr_blocks={}", disk.f_blocks - disk.f_bfree))
         };
         (1..FILL_ATTEMPTS_MAX).find_map(|_| fill().ok()).map_or_else(fill, Ok)
@@ -202,10 +211,10 @@ impl Sandbox {
     /// # Errors
     /// Returns an error if the disk cannot be enlarged.
     pub fn restore_disk(&self) -> LoadResult<()> {
-        resize(SMALL_SIZE)
+        resize(SMALL_DISK_SIZE_OPTION)
     }
 }
 
 fn resize(size: &str) -> LoadResult<()> {
-    run_tool(Command::new("mount").args(["-o", &format!("remount,{size}"), SMALL_DISK]))
+    run_tool(Command::new("mount").args(["-o", &format!("remount,{size}"), SMALL_DISK_MOUNT_POINT]))
 }

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// The expected balances of one account, in fen.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-struct Sums {
+struct ExpectedBalances {
     debits: u64,
     credits: u64,
 }
@@ -21,9 +21,9 @@ struct Sums {
 #[derive(Clone, Debug)]
 pub struct Expected {
     borrowers: Borrowers,
-    sums: Vec<Sums>,
+    sums: Vec<ExpectedBalances>,
     /// Employers and shops, by account number.
-    counterparties: BTreeMap<u64, Sums>,
+    counterparties: BTreeMap<u64, ExpectedBalances>,
     /// Outstanding principal.
     principal: u128,
     /// Interest paid.
@@ -31,7 +31,7 @@ pub struct Expected {
 }
 
 fn index(number: u64) -> usize {
-    usize::try_from(number).expect("a borrower's number fits the address space")
+    usize::try_from(number).expect("a borrower's number fits in usize")
 }
 
 impl Expected {
@@ -39,7 +39,7 @@ impl Expected {
     pub fn new(borrowers: Borrowers) -> Self {
         Self {
             borrowers,
-            sums: vec![Sums::default(); index(borrowers.count)],
+            sums: vec![ExpectedBalances::default(); index(borrowers.count)],
             counterparties: BTreeMap::new(),
             principal: 0,
             interest: 0,
@@ -102,7 +102,7 @@ impl Expected {
     pub fn collect(&mut self, day: u64) {
         let numbers = (day..self.borrowers.count).step_by(index(super::DUE_DAYS));
         for number in numbers {
-            let Sums { debits, credits } = self.sums[index(number)];
+            let ExpectedBalances { debits, credits } = self.sums[index(number)];
             if credits > debits {
                 self.repay(number);
             }
@@ -164,7 +164,7 @@ fn net(account: &Account) -> i128 {
     signed(account.debits_posted) - signed(account.credits_posted)
 }
 
-fn mismatch(owner: &str, sums: Sums, found: Option<Account>) -> Option<String> {
+fn mismatch(owner: &str, sums: ExpectedBalances, found: Option<Account>) -> Option<String> {
     let Some(account) = found else { return Some(format!("{owner} has no account")) };
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
     let is_match = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);

@@ -1,6 +1,6 @@
 //! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
-use super::{Borrowers, DEPOSIT, DUE_DAYS, PRODUCT, rate};
+use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DUE_DAYS, PRODUCT, rate};
 use crate::error::{LoadError, LoadResult};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::workload::{Random, YUAN, account_id};
@@ -196,7 +196,7 @@ impl BorrowerCommands {
             credit_account_id: if earns { borrower } else { counterparty },
             amount: Amount::new(u128::from(self.amount(number))),
             ledger: YUAN,
-            code: DEPOSIT,
+            code: DEPOSIT_ACCOUNT_CODE,
             ..Transfer::default()
         }
     }

@@ -24,14 +24,14 @@ impl SeparateCpus {
         let separate = Self { all };
         let (generator, others) = separate.all.split_at((separate.all.len() / CPUS_PER_GENERATOR_CPU).max(1));
         let is_assigned =
-            restrict(std::process::id(), generator) && nodes.iter().all(|node| restrict(*node, others));
+            pin_to_cpus(std::process::id(), generator) && nodes.iter().all(|node| pin_to_cpus(*node, others));
         is_assigned.then_some(separate)
     }
 }
 
 impl Drop for SeparateCpus {
     fn drop(&mut self) {
-        restrict(std::process::id(), &self.all);
+        pin_to_cpus(std::process::id(), &self.all);
     }
 }
 
@@ -46,7 +46,7 @@ fn parse_cpu_list(list: &str) -> Option<Vec<u32>> {
 }
 
 /// Restricts all threads of a process to these CPUs, and returns whether that succeeded.
-fn restrict(process: u32, cpus: &[u32]) -> bool {
+fn pin_to_cpus(process: u32, cpus: &[u32]) -> bool {
     let list = cpus.iter().map(u32::to_string).collect::<Vec<_>>().join(",");
     let mut taskset = Command::new("taskset");
     taskset.args(["--all-tasks", "--pid", "--cpu-list", &list, &process.to_string()]);

@@ -14,9 +14,9 @@ use crate::measure::{ratio, to_f64};
 use std::time::Duration;
 
 /// The lower rate, as a fraction of the higher one.
-const LOWER_RATE: f64 = 0.25;
+const LOWER_RATE_FRACTION: f64 = 0.25;
 /// The time after a window during which followers and background threads complete its work.
-const DRAIN: Duration = Duration::from_millis(500);
+const DRAIN_TIME: Duration = Duration::from_millis(500);
 /// The latency at which a window is abandoned as an overload.
 const LATENCY_MAX: Duration = Duration::from_secs(5);
 
@@ -41,12 +41,12 @@ pub(super) fn measure(
         let before = counters::scrape(cluster)?;
         let window = counters::meter(cluster, || {
             let result = send(SendSchedule::of(rate, plan.duration, LATENCY_MAX))?;
-            std::thread::sleep(DRAIN);
+            std::thread::sleep(DRAIN_TIME);
             Ok(result)
         })?;
         Ok(RateSample::of(&window, &before, &counters::scrape(cluster)?))
     };
-    let low = sample(plan.rate * LOWER_RATE)?;
+    let low = sample(plan.rate * LOWER_RATE_FRACTION)?;
     Ok(fit(&low, &sample(plan.rate)?))
 }
 
@@ -61,7 +61,7 @@ impl RateSample {
         let summary = FixedRateWindow {
             operations: result.operations,
             seconds: *seconds,
-            per_second: ratio(operations, seconds - DRAIN.as_secs_f64()),
+            per_second: ratio(operations, seconds - DRAIN_TIME.as_secs_f64()),
             p99_ms: result.timing.latency().p99,
             overloaded: result.was_abandoned || result.fell_behind,
             cpus_used: (node_cpu.iter().sum::<f64>() + generator_cpu) / seconds,

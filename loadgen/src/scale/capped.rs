@@ -15,12 +15,12 @@ use crate::measure::{ratio, to_f64};
 use std::time::Duration;
 
 /// The search ends when the lowest failed rate is within this factor of the highest passed rate.
-const PRECISION: f64 = 1.1;
+const SEARCH_PRECISION_FACTOR: f64 = 1.1;
 /// The search gives up below this fraction of the first rate.
 const RATE_FRACTION_MIN: f64 = 0.125;
 const TRIALS_MAX: usize = 14;
 /// The factor between rates until the capacity is bracketed. A far higher rate would only measure an overload.
-const STEP: f64 = 1.5;
+const RATE_STEP_FACTOR: f64 = 1.5;
 /// The interval over which the nodes must be quiet before a trial.
 const QUIET_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of such intervals after which a trial starts regardless.
@@ -81,9 +81,13 @@ fn next_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
     };
     let next = match (rates(true).reduce(f64::max), rates(false).reduce(f64::min)) {
         (None, None) => Some(first),
-        (Some(passed), None) => Some(passed * STEP),
-        (None, Some(failed)) => Some(failed / STEP).filter(|rate| *rate >= first * RATE_FRACTION_MIN),
-        (Some(passed), Some(failed)) => (failed > passed * PRECISION).then(|| (passed * failed).sqrt()),
+        (Some(passed), None) => Some(passed * RATE_STEP_FACTOR),
+        (None, Some(failed)) => {
+            Some(failed / RATE_STEP_FACTOR).filter(|rate| *rate >= first * RATE_FRACTION_MIN)
+        }
+        (Some(passed), Some(failed)) => {
+            (failed > passed * SEARCH_PRECISION_FACTOR).then(|| (passed * failed).sqrt())
+        }
     };
     next.filter(|_| trials.len() < TRIALS_MAX)
 }

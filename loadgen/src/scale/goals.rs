@@ -32,7 +32,7 @@ fn goal(name: String, times: Option<f64>, bound: GoalBound, target: f64) -> Scal
 
 /// Returns the ratio of two measurements. Noise, an overload or a failed search can make one zero or negative,
 /// and no goal is met by that.
-fn times(value: f64, base: f64) -> Option<f64> {
+fn positive_ratio(value: f64, base: f64) -> Option<f64> {
     (value > 0.0 && base > 0.0).then(|| value / base)
 }
 
@@ -57,11 +57,11 @@ pub(super) fn conclude(plan: &ScalePlan, report: &mut ScaleReport) {
         if let Some((large, small)) = last.accounting.as_ref().zip(first.accounting.as_ref()) {
             let (large, small) = (large.sustained_cpu_us(), small.sustained_cpu_us());
             let name = format!("busiest node's CPU per operation, {sizes}");
-            report.goals.push(goal(name, times(large, small), cpu_bound, CPU_GROWTH_MAX));
-            report.efficiency = times(small, large);
+            report.goals.push(goal(name, positive_ratio(large, small), cpu_bound, CPU_GROWTH_MAX));
+            report.efficiency = positive_ratio(small, large);
         }
         if let Some((large, small)) = last.capped_per_second().zip(first.capped_per_second()) {
-            let (name, growth) = (format!("capped throughput, {sizes}"), times(large, small));
+            let (name, growth) = (format!("capped throughput, {sizes}"), positive_ratio(large, small));
             let linear = f64::from(last.nodes) / f64::from(first.nodes);
             report.goals.push(goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
             report.efficiency = growth.map(|growth| growth / linear);
@@ -70,7 +70,7 @@ pub(super) fn conclude(plan: &ScalePlan, report: &mut ScaleReport) {
     for run in &report.runs {
         if let Some((cross_shard, local)) = run.accounting.as_ref().zip(run.local_accounting.as_ref()) {
             let name = format!("CPU of a cross-shard transfer against a local one, {} nodes", run.nodes);
-            let cost = times(cross_shard.sustained_cpu_us(), local.sustained_cpu_us());
+            let cost = positive_ratio(cross_shard.sustained_cpu_us(), local.sustained_cpu_us());
             report.goals.push(goal(name, cost, GoalBound::AtMost, CROSS_SHARD_COST_MAX));
         }
     }

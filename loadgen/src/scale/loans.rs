@@ -35,8 +35,8 @@ const PRINCIPAL_STEP: u64 = 20_000;
 /// Maximum number of loans per look-up. Each response includes the loan's schedule.
 const LOOK_UPS_MAX: usize = 250;
 /// Distinguishes the ids of a loan's events from the loan's own.
-const DISBURSEMENT: u128 = 1 << 60;
-const REPAYMENT: u128 = 2 << 60;
+const DISBURSEMENT_ID_TAG: u128 = 1 << 60;
+const REPAYMENT_ID_TAG: u128 = 2 << 60;
 
 #[derive(Clone, Copy)]
 struct ShortLoan {
@@ -61,13 +61,13 @@ impl ShortLoan {
         let amount = Amount::new(u128::from(self.terms.principal));
         let opening =
             Opening { product_id: PRODUCT, account_id: self.account, amount, terms, ..Opening::default() };
-        self.event(DISBURSEMENT, today, LoanAction::Disburse(Box::new(opening)))
+        self.event(DISBURSEMENT_ID_TAG, today, LoanAction::Disburse(Box::new(opening)))
     }
 
     fn repayment(self, today: u64) -> LoanOrder {
         let amount = Amount::new(u128::from(self.instalments()[0]));
         self.event(
-            REPAYMENT,
+            REPAYMENT_ID_TAG,
             today,
             LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None },
         )

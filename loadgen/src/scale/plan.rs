@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The share of the machine's CPUs that all nodes together may use by default in a capped run. The rest is
 /// left for the load generator and the kernel.
-const MACHINE_PERCENT: u32 = 60;
+const NODES_CPU_BUDGET_PERCENT: u32 = 60;
 /// The highest default quota, as a percentage of one CPU.
 const QUOTA_PERCENT_MAX: u32 = 10;
 
@@ -100,7 +100,7 @@ impl ScalePlan {
             batch: 1_000,
             rate: if workload == ScaleWorkload::Transfers { 4.0 } else { 1.0 },
             duration: Duration::from_secs(24),
-            quota_percent: (cpus() * MACHINE_PERCENT / largest).clamp(1, QUOTA_PERCENT_MAX),
+            quota_percent: (cpus() * NODES_CPU_BUDGET_PERCENT / largest).clamp(1, QUOTA_PERCENT_MAX),
             cap: CapMechanism::Auto,
             p99_max: Duration::from_secs(2),
             seed: 42,

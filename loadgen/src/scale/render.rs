@@ -1,7 +1,7 @@
 //! Renders the scale-out report as text and as a self-contained HTML page, from the same sections.
 
 use super::report::{NodeCost, ScaleReport, ScaleRun};
-use crate::charts::against_ideal;
+use crate::charts::scaling_chart;
 use crate::html::{escaped, head};
 use crate::report::{format_machine, with_separators};
 use std::fmt::{self, Write as _};
@@ -150,7 +150,7 @@ impl ScaleReport {
         let mut page = head(&format!("scale: {}", escaped(&self.workload)));
         for ReportTable { title, rows, curve } in self.tables() {
             let title = escaped(&title);
-            let chart = curve.map_or(String::new(), |(unit, points)| against_ideal(&title, unit, &points));
+            let chart = curve.map_or(String::new(), |(unit, points)| scaling_chart(&title, unit, &points));
             let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}<table>");
             for (index, row) in rows.iter().enumerate() {
                 let tag = if index == 0 { "th" } else { "td" };

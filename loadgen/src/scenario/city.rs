@@ -15,7 +15,7 @@
 //! verification sums all responses again.
 
 use super::kill::{self, ResponseTracker};
-use super::lending::{ClosedDay, CpuMeter, Lending, LendingTally, add_series, summarize_day_ends};
+use super::lending::{ClosedDay, CpuMeter, LendingRun, LendingTally, add_series, summarize_day_ends};
 use crate::deployment::Deployment;
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{BorrowerAction, BorrowerCommands, BorrowerRange, DUE_DAYS};
@@ -71,8 +71,8 @@ impl PhaseStats {
 }
 
 /// The state of a month in progress.
-struct Month<'a> {
-    lending: &'a Lending<'a>,
+struct MonthRun<'a> {
+    lending: &'a LendingRun<'a>,
     salaries: PhaseStats,
     loans: PhaseStats,
     evenings: PhaseStats,
@@ -83,12 +83,12 @@ struct Month<'a> {
 
 /// Runs the month.
 pub(super) fn run_month(
-    lending: &Lending<'_>,
+    lending: &LendingRun<'_>,
     tally: &mut LendingTally,
     report: &mut RunReport,
 ) -> LoadResult<()> {
     lending.run_march(tally, report)?;
-    let mut month = Month {
+    let mut month = MonthRun {
         lending,
         salaries: PhaseStats::new("salaries"),
         loans: PhaseStats::new("further loans"),
@@ -120,7 +120,7 @@ pub(super) fn run_month(
     Ok(())
 }
 
-impl Month<'_> {
+impl MonthRun<'_> {
     fn day(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
         let today = DUE_DAYS + april_day;
@@ -208,7 +208,7 @@ impl Month<'_> {
 }
 
 fn send(
-    lending: &Lending<'_>,
+    lending: &LendingRun<'_>,
     orders: &BorrowerCommands,
     tally: &mut LendingTally,
     stats: &mut PhaseStats,

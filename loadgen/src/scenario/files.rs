@@ -189,7 +189,8 @@ impl FileBench<'_> {
         reporter.step("file and online", borrowers.count - plan.loans);
         let stop = AtomicBool::new(false);
         let (concurrent, second) = std::thread::scope(|scope| {
-            let (online, load) = (self.site.target(), self.online_load(Some(&stop), sent_until(&baseline)));
+            let (online, load) =
+                (self.site.target(), self.online_load(Some(&stop), next_unsent_batch(&baseline)));
             let concurrent = scope.spawn(move || drive(online, &load, &NoProgress));
             let second = self.process(&extra);
             stop.store(true, Ordering::Relaxed);
@@ -314,7 +315,7 @@ impl FileBench<'_> {
 }
 
 /// Returns the number after the last single transfer of a run.
-fn sent_until(result: &DriveResult) -> u64 {
+fn next_unsent_batch(result: &DriveResult) -> u64 {
     result.sent.iter().map(|sent| sent.end).max().unwrap_or(0)
 }
 
@@ -368,14 +369,16 @@ fn write_file(
                 writeln!(out, "C-{number},{account},{loan},{amount}")?;
             }
         }
-        FileKind::CreditTransfer | FileKind::DirectDebit => message(&mut out, kind, lines, numbers, on)?,
+        FileKind::CreditTransfer | FileKind::DirectDebit => {
+            write_pain_message(&mut out, kind, lines, numbers, on)?
+        }
     }
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;
     file.sync_all()?;
     Ok(file.metadata()?.len())
 }
 
-fn message<I: Iterator<Item = BorrowerLine>>(
+fn write_pain_message<I: Iterator<Item = BorrowerLine>>(
     out: &mut impl Write,
     kind: FileKind,
     lines: impl Fn(Range<u64>) -> I,

@@ -41,7 +41,7 @@ pub(super) const BACKGROUND_RATE: u64 = 1_000;
 const CUSTOMERS: u64 = 1_000;
 
 /// The context of a loan scenario run.
-pub(super) struct Lending<'a> {
+pub(super) struct LendingRun<'a> {
     pub(super) plan: &'a Plan,
     pub(super) site: &'a Deployment,
     pub(super) borrowers: Borrowers,
@@ -58,7 +58,7 @@ pub(super) struct LendingTally {
 }
 
 /// Returns the workload of background transfers.
-pub(super) fn customers(plan: &Plan) -> Workload {
+pub(super) fn background_workload(plan: &Plan) -> Workload {
     Workload {
         seed: plan.seed,
         accounts: CUSTOMERS,
@@ -73,7 +73,7 @@ pub(super) fn customers(plan: &Plan) -> Workload {
     }
 }
 
-impl Lending<'_> {
+impl LendingRun<'_> {
     /// Creates the product, the borrowers' accounts and all other accounts.
     fn open(&self) -> LoadResult<()> {
         let put = LoanCommand::PutProduct(Box::new(self.borrowers.product()));
@@ -86,7 +86,7 @@ impl Lending<'_> {
                 outcome.status.name()
             )));
         }
-        let others = Workload { accounts: 2 * CUSTOMERS, ..customers(self.plan) };
+        let others = Workload { accounts: 2 * CUSTOMERS, ..background_workload(self.plan) };
         open_accounts(self.site.target(), &others, &NoProgress)?;
         self.progress.step("accounts", self.plan.loans);
         open_all(self.site.target(), self.borrowers.accounts(), self.progress)

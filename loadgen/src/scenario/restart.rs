@@ -22,7 +22,7 @@ use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
-const SETTING: &str = "client and ledger in one process, which is killed with SIGKILL; a new process reopens the data directory";
+const SETUP_DESCRIPTION: &str = "client and ledger in one process, which is killed with SIGKILL; a new process reopens the data directory";
 
 /// The role of a child process in this scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -69,9 +69,9 @@ pub fn run_role(part: RestartRole, plan: &Plan, data_dir: &Path) -> LoadResult<(
 }
 
 /// Writes the numbers of acknowledged batches to standard output.
-struct Pipe;
+struct StdoutAckWriter;
 
-impl ProgressWatch for Pipe {
+impl ProgressWatch for StdoutAckWriter {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
 
@@ -97,7 +97,7 @@ fn send(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
         stop: None,
         reads: false,
     };
-    drive(&ledger, &load, &Pipe).map(|_| ())
+    drive(&ledger, &load, &StdoutAckWriter).map(|_| ())
 }
 
 fn reopen(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
@@ -192,7 +192,7 @@ pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> 
     plan.check()?;
     let data_dir = RunDir::open(plan.data.as_deref())?;
     let mut report = plan.report(data_dir.path());
-    SETTING.clone_into(&mut report.setting);
+    SETUP_DESCRIPTION.clone_into(&mut report.setting);
     let load = Process::start(command(program, plan, RestartRole::Load, data_dir.path()))?;
     let acknowledged = load_and_kill(plan, load, progress)?;
     report.done = u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch);

@@ -8,7 +8,7 @@
 //! ledger, so that verification does not rely on the code under test.
 
 use super::lending::{
-    BACKGROUND_RATE, ClosedDay, CpuMeter, add_series, close_days, customers, with_background_load,
+    BACKGROUND_RATE, ClosedDay, CpuMeter, add_series, background_workload, close_days, with_background_load,
 };
 use super::{Plan, finalize_report, measure_disk};
 use crate::check::{self, truncate_errors};
@@ -40,7 +40,9 @@ const FIRST_SAVER: u64 = 1 << 38;
 
 /// At 3.65 % per 365-day year, one day's interest is a ten-thousandth of the balance.
 const RATE: &str = "3.65";
-const DAYS: [u64; 2] = [90, 45];
+
+/// The days of the quarter on which a saver's first and second deposit earn interest.
+const INTEREST_DAYS_BY_DEPOSIT: [u64; 2] = [90, 45];
 
 /// The holders of the interest-bearing accounts.
 #[derive(Clone, Copy)]
@@ -69,7 +71,7 @@ impl Savers {
     /// Returns a saver's interest for the quarter, rounded half up.
     fn interest(&self, number: u64) -> u64 {
         let [first, later] = self.deposits(number);
-        (first * DAYS[0] + later * DAYS[1] + 5_000) / 10_000
+        (first * INTEREST_DAYS_BY_DEPOSIT[0] + later * INTEREST_DAYS_BY_DEPOSIT[1] + 5_000) / 10_000
     }
 
     fn accounts(self) -> impl Iterator<Item = Vec<Account>> {
@@ -191,7 +193,7 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     let growth_bytes = site.usage().resident.saturating_sub(report.rss_empty_bytes);
     report.rss_bytes_per_account = rounded(ratio(to_f64(growth_bytes), to_f64(savers.count)));
 
-    let (target, stream) = (site.target(), customers(plan));
+    let (target, stream) = (site.target(), background_workload(plan));
     progress.step("interest", 1);
     let rate_rise_time = put_product(target, &[("2026-04-01", "7.3")])?;
     let meter = CpuMeter::start(&site);
@@ -248,7 +250,7 @@ fn run_until_quarter_end(
     progress: &dyn ProgressWatch,
 ) -> LoadResult<()> {
     let target = site.target();
-    open_accounts(target, &customers(plan), &NoProgress)?;
+    open_accounts(target, &background_workload(plan), &NoProgress)?;
     progress.step("accounts", savers.count);
     open_all(target, std::iter::once(vec![savers.vault()]).chain(savers.accounts()), progress)?;
     put_product(target, &[])?;

@@ -176,7 +176,7 @@ fn run_each(
         while running.len() < jobs.max(1)
             && let Some(seed) = pending.next()
         {
-            match start(seed, arguments) {
+            match spawn_seed_process(seed, arguments) {
                 Ok(child) => running.push((seed, child, Instant::now())),
                 Err(error) => drop(on_result(seed, Err(error.to_string()))),
             }
@@ -192,7 +192,7 @@ fn run_each(
                 }
                 Ok(Some(_)) | Err(_) => {
                     let outcome =
-                        outcome(child).ok_or_else(|| "exited without reporting a result".to_owned());
+                        read_outcome(child).ok_or_else(|| "exited without reporting a result".to_owned());
                     should_continue &= on_result(seed, outcome);
                 }
             }
@@ -208,13 +208,13 @@ fn run_each(
     }
 }
 
-fn start(seed: u64, arguments: &[&str]) -> std::io::Result<Child> {
+fn spawn_seed_process(seed: u64, arguments: &[&str]) -> std::io::Result<Child> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg(seed.to_string()).arg("--quiet").args(arguments);
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()
 }
 
-fn outcome(mut child: Child) -> Option<RunOutcome> {
+fn read_outcome(mut child: Child) -> Option<RunOutcome> {
     let mut text = String::new();
     child.stdout.take()?.read_to_string(&mut text).ok()?;
     serde_json::from_str(text.lines().last()?).ok()

@@ -26,7 +26,7 @@ use tokio::time::Instant;
 use tonic::{Code as RpcCode, Request, Response, Status};
 
 /// Maximum time that other clients may have to wait.
-const TIMEOUT: Duration = Duration::from_mins(1);
+const CLIENT_WAIT_MAX: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 const CNY: LedgerCode = LedgerCode::new(156);
 /// The ids that trigger failures: a payment, and a loan during end-of-day processing.
@@ -69,7 +69,7 @@ impl TestCluster {
             match response {
                 Ok(response) => return Ok(Ok(response.into_inner())),
                 Err(status) if status.code() == RpcCode::InvalidArgument => return Ok(Err(status)),
-                Err(status) if started.elapsed() > TIMEOUT => {
+                Err(status) if started.elapsed() > CLIENT_WAIT_MAX => {
                     return Err(format!("no node responded: {status}"));
                 }
                 Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
@@ -140,7 +140,7 @@ impl TestCluster {
             if faults.is_empty() && verified.members.len() == replicas && skipped == expected_skipped {
                 return Ok(());
             }
-            if started.elapsed() > TIMEOUT {
+            if started.elapsed() > CLIENT_WAIT_MAX {
                 return Err(format!(
                     "{} replicas, skipped {skipped:?}, errors {faults:?}",
                     verified.members.len()
@@ -194,7 +194,7 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
     });
     let (failed, others) = tokio::join!(failing, others);
     others?;
-    if started.elapsed() > TIMEOUT {
+    if started.elapsed() > CLIENT_WAIT_MAX {
         return Err("other payments waited for more than a minute".to_owned());
     }
     let is_invalid_request = |status: &Status| {
@@ -250,7 +250,7 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
         if closed.day_end.is_some_and(|closed| closed.is_done) {
             break;
         }
-        if started.elapsed() > TIMEOUT {
+        if started.elapsed() > CLIENT_WAIT_MAX {
             return Err("end-of-day processing did not finish".to_owned());
         }
     }

@@ -23,7 +23,7 @@ const CROSS_SHARD_PPM: u64 = 200_000;
 /// The longest that a batch may take.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// The time within which the cluster must be balanced.
-const BALANCE_TIMEOUT: Duration = Duration::from_mins(2);
+const REBALANCE_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Returns whether each of six nodes has three replicas and leads one shard.
 fn is_balanced(cluster: &SimCluster) -> bool {
@@ -68,7 +68,7 @@ async fn grow(seed: u64) -> Result<(), String> {
     }
     let started = Instant::now();
     while !is_balanced(simulated) {
-        if started.elapsed() > BALANCE_TIMEOUT {
+        if started.elapsed() > REBALANCE_TIMEOUT {
             return Err("the balancer did not spread replicas and leaders evenly".to_owned());
         }
         tokio::time::sleep(Duration::from_millis(200)).await;

@@ -54,11 +54,11 @@ pub struct ReplicaView {
 
 /// Records each shard's digest at each log position and compares replicas against it.
 #[derive(Default)]
-pub struct Digests {
+pub struct ReplicaDigests {
     seen: BTreeMap<(u32, u64), ([u8; 32], u64, u64)>,
 }
 
-impl Digests {
+impl ReplicaDigests {
     /// Inspects every running replica.
     pub async fn inspect(&mut self, sim_cluster: &SimCluster) {
         for host in &sim_cluster.hosts {
@@ -169,7 +169,7 @@ fn balances(account: &Account) -> [u128; 4] {
 
 /// Checks that every transfer acknowledged as `posted` exists as requested, with the timestamp of its
 /// response, and that no rejected transfer exists.
-pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: &Trail) {
+pub async fn check_stored_transfers(sim_cluster: &SimCluster, history: &History, trail: &Trail) {
     let Some(endpoint) = (0..sim_cluster.hosts.len()).find_map(|index| sim_cluster.endpoint(index)) else {
         return;
     };

@@ -149,13 +149,13 @@ impl RunPlan {
         faults.extend(shard_split(seed));
         faults.extend(slow_disk(seed, nodes));
         faults.extend(full_disk(seed, nodes));
-        faults.extend(backups(seed, shards));
+        faults.extend(planned_backups(seed, shards));
         faults.extend(disk_image_restore(seed, nodes));
         let mut business_rng = Rng::new(seed, "business");
         let lenders = [0, 0, 1, 1, 2][business_rng.index(5)];
         let payrolls = [0, 0, 1, 2][business_rng.index(4)];
-        let grants = if lenders + payrolls == 0 { grants(seed) } else { 0 };
-        faults.extend(stale_grants(seed, grants));
+        let grants = if lenders + payrolls == 0 { grant_change_count(seed) } else { 0 };
+        faults.extend(stale_grant_faults(seed, grants));
         let mut trade_rng = Rng::new(seed, "trade");
         let traders = if grants == 0 { [0, 0, 1, 1, 2][trade_rng.index(5)] } else { 0 };
         faults.sort_by_key(|(at, _)| *at);
@@ -171,7 +171,7 @@ impl RunPlan {
             grants,
             retained_entries: [1, 10, 1_000][rng.index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
-            balancer: balancer(seed),
+            balancer: random_balancer_config(seed),
             faults,
         }
     }
@@ -241,7 +241,7 @@ fn shard_split(seed: u64) -> Vec<(u64, PlannedFault)> {
 
 /// In half of the runs, the balancer moves replicas and leaders, replaces lost replicas and restarts stalled
 /// splits within seconds.
-fn balancer(seed: u64) -> BalancerConfig {
+fn random_balancer_config(seed: u64) -> BalancerConfig {
     let mut rng = Rng::new(seed, "balancer");
     if rng.chance(500_000) {
         return PASSIVE_BALANCER;
@@ -255,14 +255,14 @@ fn balancer(seed: u64) -> BalancerConfig {
 }
 
 /// In some runs with several shards, takes backups.
-fn backups(seed: u64, shards: u32) -> Option<(u64, PlannedFault)> {
+fn planned_backups(seed: u64, shards: u32) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "backups");
     let fault = PlannedFault::Backups { count: rng.between(5, 40) };
     (shards > 1 && rng.chance(400_000)).then(|| (rng.between(100, 5_000), fault))
 }
 
 /// In some payment-only runs, enforces grants. Returns how often they change.
-fn grants(seed: u64) -> u64 {
+fn grant_change_count(seed: u64) -> u64 {
     let mut rng = Rng::new(seed, "grants");
     let changes = rng.between(3, 12);
     // Shards enforce grants from this behaviour version on.
@@ -271,7 +271,7 @@ fn grants(seed: u64) -> u64 {
 
 /// While roles change, cuts off one node after another from the updates, so that payers can try revoked
 /// permissions there.
-fn stale_grants(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
+fn stale_grant_faults(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "old grants");
     let mut generate = || {
         let fault =

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-pub(crate) const STEP: u64 = 0x9E37_79B9_7F4A_7C15;
+pub(crate) const SPLITMIX_INCREMENT: u64 = 0x9E37_79B9_7F4A_7C15;
 
 pub(crate) fn mix(state: u64) -> u64 {
-    let mut mix = state.wrapping_add(STEP);
+    let mut mix = state.wrapping_add(SPLITMIX_INCREMENT);
     mix = (mix ^ (mix >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     mix = (mix ^ (mix >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     mix ^ (mix >> 31)
@@ -25,7 +25,7 @@ impl Rng {
     /// Returns a random `u64`.
     pub fn next_u64(&mut self) -> u64 {
         let state = self.0;
-        self.0 = self.0.wrapping_add(STEP);
+        self.0 = self.0.wrapping_add(SPLITMIX_INCREMENT);
         mix(state)
     }
 

@@ -6,12 +6,12 @@ mod faults;
 mod membership;
 
 use crate::clients::lender::Lender;
-use crate::clients::officers::{self, Officers};
-use crate::clients::payroll::Payroll;
+use crate::clients::officers::{self, SecurityOfficers};
+use crate::clients::payroll::PayrollClient;
 use crate::clients::trader::Trader;
 use crate::clients::{BANK, ClientContext, History, SimClient};
 use crate::marks;
-use crate::oracle::{self, Digests};
+use crate::oracle::{self, ReplicaDigests};
 use crate::plan::RunPlan;
 use crate::rng::Rng;
 use crate::sim_cluster::SimCluster;
@@ -109,7 +109,7 @@ struct SimRun {
     client_context: ClientContext,
     accounts: Vec<AccountId>,
     clients: Vec<JoinHandle<()>>,
-    digests: Digests,
+    digests: ReplicaDigests,
     rng: Rng,
     /// The scheduled restart time of each stopped node.
     pending_restarts: BTreeMap<usize, Instant>,
@@ -163,7 +163,7 @@ impl SimRun {
         let client = |number| SimClient::new(seed, number, client_context.clone());
         let officers = match plan.grants {
             0 => None,
-            changes => Some(Officers::set_up(client(300), plan.clients).await.run(changes)),
+            changes => Some(SecurityOfficers::set_up(client(300), plan.clients).await.run(changes)),
         };
         let name = |payer| (plan.grants > 0).then(|| officers::payer_principal(payer));
         let payers = (1..=plan.clients)
@@ -172,7 +172,7 @@ impl SimRun {
         let lenders = (1..=lenders).map(|lender| tokio::spawn(Lender::new(client(100 + lender)).run(loans)));
         let (payrolls, files) = plan.payrolls;
         let payrolls =
-            (1..=payrolls).map(|payroll| tokio::spawn(Payroll::new(client(200 + payroll)).run(files)));
+            (1..=payrolls).map(|payroll| tokio::spawn(PayrollClient::new(client(200 + payroll)).run(files)));
         let (traders, operations) = plan.traders;
         let traders =
             (1..=traders).map(|trader| tokio::spawn(Trader::new(client(500 + trader)).run(operations)));
@@ -185,7 +185,7 @@ impl SimRun {
             client_context,
             accounts,
             clients,
-            digests: Digests::default(),
+            digests: ReplicaDigests::default(),
             rng: Rng::new(seed, "town"),
             pending_restarts: BTreeMap::new(),
             fault_ends: Vec::new(),
@@ -450,7 +450,7 @@ impl SimRun {
         } else {
             oracle::responses::check_responses(&self.sim_cluster, &trail, &history, &self.accounts)
         };
-        oracle::check_presence(&self.sim_cluster, &history, &trail).await;
+        oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
         for index in 0..self.sim_cluster.hosts.len() {
@@ -464,7 +464,7 @@ impl SimRun {
             self.supervise().await;
         }
         self.digests.inspect(&self.sim_cluster).await;
-        oracle::check_presence(&self.sim_cluster, &history, &trail).await;
+        oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
         let replay = |shard| (shard, self.sim_cluster.log_record.replay(shard, &self.digests));
@@ -485,7 +485,12 @@ impl SimRun {
         oracle::receivables::check_receivables(&self.sim_cluster, &history).await;
         if let Some(directory) = self.directory().filter(|_| !self.sim_cluster.has_split) {
             for (shard, replayed) in &replays {
-                oracle::receivables::check_rules(&self.trace, &directory, *shard, &replayed.commands);
+                oracle::receivables::check_spending_rules(
+                    &self.trace,
+                    &directory,
+                    *shard,
+                    &replayed.commands,
+                );
             }
         }
         oracle::loans::check_files(&self.trace, &history, &trail);

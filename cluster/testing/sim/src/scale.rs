@@ -25,7 +25,7 @@ const WORKLOADS: [(&str, u64); 3] = [("local", 0), ("10 % cross-shard", 100_000)
 
 /// Returns the messages and the bytes of all nodes.
 #[allow(clippy::cast_precision_loss, reason = "the counts are far below 2^52")]
-fn sum(sent: &BTreeMap<u64, PeerTraffic>) -> [f64; 2] {
+fn total_messages_and_bytes(sent: &BTreeMap<u64, PeerTraffic>) -> [f64; 2] {
     let total = |part: fn(&PeerTraffic) -> u64| sent.values().map(part).sum::<u64>() as f64;
     [total(|node| node.messages), total(|node| node.bytes)]
 }
@@ -60,7 +60,7 @@ async fn measure(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
     tokio::time::sleep(SETTLING_TIME).await;
     network.take_traffic();
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let idle = sum(&network.take_traffic());
+    let idle = total_messages_and_bytes(&network.take_traffic());
     println!(
         "{nodes} nodes, {shards} shards; each shard receives {BATCH_TRANSFERS} transfers every {BATCH_INTERVAL:?}"
     );
@@ -69,7 +69,7 @@ async fn measure(seed: u64, nodes: u64, shards: u32) -> Result<(), String> {
     let transfers = f64::from(shards) * f64::from(BATCHES * BATCH_TRANSFERS);
     for (name, cross_shard_ppm) in WORKLOADS {
         let elapsed = send_load(&cluster, &mut rng, cross_shard_ppm).await?;
-        let sent = sum(&network.take_traffic());
+        let sent = total_messages_and_bytes(&network.take_traffic());
         let [messages, bytes] =
             [0, 1].map(|index| (sent[index] - idle[index] * elapsed.as_secs_f64()) / transfers);
         println!("{name:<18} {messages:>17.3} {bytes:>14.0}");

@@ -32,7 +32,7 @@ use tonic::{Code, Request, Response, Status};
 const SHARD: GroupId = GroupId(1);
 
 /// Scripts for which a cluster legitimately responds differently, with the reason.
-const SKIPPED: &[(&str, &str)] = &[
+const SKIPPED_SCRIPTS: &[(&str, &str)] = &[
     ("accounts-in-checking-order.fen", "because accounts in the protocol have no reserved field to set"),
     (
         "product-without-its-account.fen",
@@ -41,7 +41,7 @@ const SKIPPED: &[(&str, &str)] = &[
 ];
 
 /// A simulated cluster as the ledger under test.
-struct Cluster {
+struct ClusterSubject {
     runtime: Runtime,
     simulated: SimCluster,
     rng: Rng,
@@ -53,7 +53,7 @@ struct Cluster {
 /// A gateway response. No script request is rejected as a whole.
 type ScriptResult<T> = Result<Response<T>, Status>;
 
-impl Cluster {
+impl ClusterSubject {
     fn bootstrap(start: Timestamp, seed: u64) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("building the runtime cannot fail");
@@ -208,10 +208,10 @@ impl Cluster {
     }
 }
 
-const KILLED: &str = "leader killed between two script lines";
+const LEADER_KILLED_MARK: &str = "leader killed between two script lines";
 const VALID_RESPONSE: &str = "the cluster's response is valid for this release";
 
-impl Subject for Cluster {
+impl Subject for ClusterSubject {
     fn between_lines(&mut self) {
         let Self { runtime, simulated, rng, .. } = self;
         let down = &mut self.down;
@@ -226,7 +226,7 @@ impl Subject for Cluster {
                 };
                 let Some(leader) = simulated.hosts.iter().position(is_leader) else { return };
                 simulated.stop(leader, rng.chance(500_000)).await;
-                simulated.trace.cover(KILLED);
+                simulated.trace.cover(LEADER_KILLED_MARK);
                 *down = Some(leader);
             }
         });
@@ -378,13 +378,13 @@ pub fn run(seed: u64) -> ExitCode {
         |path: &Path| path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     let (mut failed, mut kills) = (0_u8, 0);
     for path in &scripts {
-        if let Some((_, reason)) = SKIPPED.iter().find(|(skipped, _)| *skipped == name(path)) {
+        if let Some((_, reason)) = SKIPPED_SCRIPTS.iter().find(|(skipped, _)| *skipped == name(path)) {
             println!("{}: skipped {reason}", name(path));
             continue;
         }
         let mut trace = None;
         let open = |start| {
-            let cluster = Cluster::bootstrap(start, seed);
+            let cluster = ClusterSubject::bootstrap(start, seed);
             trace = Some(cluster.simulated.trace.clone());
             Box::new(cluster) as Box<dyn Subject>
         };
@@ -392,7 +392,7 @@ pub fn run(seed: u64) -> ExitCode {
             println!("seed {seed}: {error}");
             failed += 1;
         }
-        kills += trace.and_then(|trace| trace.summary().3.get(KILLED).copied()).unwrap_or(0);
+        kills += trace.and_then(|trace| trace.summary().3.get(LEADER_KILLED_MARK).copied()).unwrap_or(0);
     }
     println!(
         "{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} failed",

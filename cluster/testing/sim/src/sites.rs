@@ -97,14 +97,14 @@ fn copy_file(from: &MemoryDisk, path: &Path, to: &MemoryDisk) {
 }
 
 /// Loads a real directory into an in-memory disk.
-fn load(from: &Path, into: &MemoryDisk, directory: &Path) -> io::Result<()> {
+fn import_directory(from: &Path, into: &MemoryDisk, directory: &Path) -> io::Result<()> {
     let mut entries = std::fs::read_dir(from.join(directory))?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
     for entry in entries {
         let path = directory.join(entry.file_name());
         if entry.file_type()?.is_dir() {
             into.create_dir(&path)?;
-            load(from, into, &path)?;
+            import_directory(from, into, &path)?;
         } else {
             let file = into.create(&path)?;
             file.write_at(&std::fs::read(entry.path())?, 0)?;
@@ -208,7 +208,7 @@ impl TwoSiteRun {
         for (index, config) in configs.iter().enumerate() {
             // The standby's clock started later.
             standby_site.hosts[index].clock.set_skew_ms(primary_uptime_ms);
-            load(&config.data, &standby_site.hosts[index].disk, Path::new(""))
+            import_directory(&config.data, &standby_site.hosts[index].disk, Path::new(""))
                 .map_err(|error| error.to_string())?;
         }
         Ok(standby_site)
@@ -251,7 +251,7 @@ impl TwoSiteRun {
     }
 
     /// Whether the standby rejects a promotion that does not accept data loss.
-    fn north_reports_data_loss(&self) -> bool {
+    fn standby_reports_data_loss(&self) -> bool {
         let running = self.sites[1].hosts.iter().filter_map(|host| host.running.as_ref());
         running
             .filter_map(|(node, _)| node.context().status().standby)
@@ -391,7 +391,7 @@ impl TwoSiteRun {
                 break self.wait_until_served(lost_at).await.map(|()| failover);
             }
             // The operator follows the runbook: the missing files were lost with the site.
-            if !accept_data_loss && self.north_reports_data_loss() {
+            if !accept_data_loss && self.standby_reports_data_loss() {
                 self.trace.cover("a promotion had to accept data loss");
                 (is_promotion_requested, accept_data_loss) = (false, true);
             }

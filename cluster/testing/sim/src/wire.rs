@@ -112,7 +112,7 @@ impl SimNetwork {
 
     /// Returns one node's interface to the network.
     pub fn wire(&self, node: u64) -> Arc<dyn Transport> {
-        Arc::new(NodeWire { network: self.clone(), node })
+        Arc::new(NodeTransport { network: self.clone(), node })
     }
 
     /// Returns the traffic that each node has sent since the last call.
@@ -233,12 +233,12 @@ impl SimNetwork {
     }
 }
 
-struct NodeWire {
+struct NodeTransport {
     network: SimNetwork,
     node: u64,
 }
 
-impl Transport for NodeWire {
+impl Transport for NodeTransport {
     fn listen(&self, at: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>> {
         Box::pin(async move {
             let (listener_tx, incoming) = mpsc::unbounded_channel();
@@ -295,7 +295,7 @@ struct PipeEnd {
 }
 
 impl Connection {
-    fn check(&self, end: usize) -> io::Result<()> {
+    fn check_not_reset(&self, end: usize) -> io::Result<()> {
         if self.reset || self.vanished[end] { Err(io::ErrorKind::ConnectionReset.into()) } else { Ok(()) }
     }
 }
@@ -309,7 +309,7 @@ impl AsyncRead for PipeEnd {
         let this = &mut *self;
         loop {
             let mut connection = lock(&this.connection);
-            connection.check(this.side)?;
+            connection.check_not_reset(this.side)?;
             let (from, to) = (connection.nodes[1 - this.side], connection.nodes[this.side]);
             let is_stalled = connection.vanished[1 - this.side] || !this.network.is_reachable(from, to);
             let direction = &mut connection.directions[1 - this.side];
@@ -348,7 +348,7 @@ impl AsyncRead for PipeEnd {
 impl AsyncWrite for PipeEnd {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &[u8]) -> Poll<io::Result<usize>> {
         let mut connection = lock(&self.connection);
-        connection.check(self.side)?;
+        connection.check_not_reset(self.side)?;
         let (from, to) = (connection.nodes[self.side], connection.nodes[1 - self.side]);
         if connection.directions[self.side].bytes >= WINDOW_BYTES {
             connection.directions[self.side].writer = Some(context.waker().clone());

@@ -90,7 +90,7 @@ struct Driver {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-enum Split {
+enum SplitPhase {
     NotStarted,
     /// The moving customer is frozen, and the child has a copy.
     Released,
@@ -106,7 +106,7 @@ struct State {
     drivers: [Driver; 3],
     /// For each shard, which of [`COMMANDS`] were ever sent to it.
     sent: [[bool; COMMANDS.len()]; 3],
-    split: Split,
+    split: SplitPhase,
     /// Whether a shard has ever rejected the transfer, and whether one has ever accepted it.
     decisions: [bool; 2],
 }
@@ -167,12 +167,12 @@ impl Protocol {
 
     /// Returns the shard that the directory names for the customer who started on `origin`.
     fn route(self, state: &State, origin: usize) -> usize {
-        if origin == self.parent && state.split == Split::Complete { CHILD } else { origin }
+        if origin == self.parent && state.split == SplitPhase::Complete { CHILD } else { origin }
     }
 
     /// Returns the shard with the authoritative state of the customer who started on `origin`.
     fn owner(self, state: &State, origin: usize) -> usize {
-        if origin == self.parent && state.split == Split::TakenOver {
+        if origin == self.parent && state.split == SplitPhase::TakenOver {
             CHILD
         } else {
             self.route(state, origin)
@@ -180,7 +180,7 @@ impl Protocol {
     }
 
     fn accepts_writes(self, state: &State, shard: usize, origin: usize) -> bool {
-        let is_frozen = origin == self.parent && state.split == Split::Released;
+        let is_frozen = origin == self.parent && state.split == SplitPhase::Released;
         shard == self.owner(state, origin) && (!is_frozen || self.has(Mutation::SplitDoesNotFreeze))
     }
 
@@ -279,11 +279,11 @@ impl Protocol {
 
     fn advance_split(self, state: &mut State) {
         match state.split {
-            Split::NotStarted => {
+            SplitPhase::NotStarted => {
                 state.shards[CHILD] = state.shards[self.parent];
-                state.split = Split::Released;
+                state.split = SplitPhase::Released;
             }
-            Split::Released => {
+            SplitPhase::Released => {
                 // The other customer stays with the parent, so the child drops their payment.
                 let child = &mut state.shards[CHILD];
                 if child.id_holder.take() == Some(IdHolder::Contested)
@@ -291,10 +291,12 @@ impl Protocol {
                 {
                     child.leg = Some(Leg::Burned);
                 }
-                (state.split, state.drivers[CHILD]) = (Split::TakenOver, Driver::default());
+                (state.split, state.drivers[CHILD]) = (SplitPhase::TakenOver, Driver::default());
             }
-            Split::TakenOver => (state.split, state.shards[self.parent].row) = (Split::Complete, None),
-            Split::Complete | Split::Abandoned => {}
+            SplitPhase::TakenOver => {
+                (state.split, state.shards[self.parent].row) = (SplitPhase::Complete, None)
+            }
+            SplitPhase::Complete | SplitPhase::Abandoned => {}
         }
     }
 
@@ -342,7 +344,7 @@ impl Protocol {
             }
             Action::AdvanceSplit => self.advance_split(state),
             Action::AbandonSplit => {
-                (state.split, state.shards[CHILD]) = (Split::Abandoned, Shard::default());
+                (state.split, state.shards[CHILD]) = (SplitPhase::Abandoned, Shard::default());
                 if !self.has(Mutation::AbandonedSplitDoesNotRescan) {
                     state.drivers[self.parent].scanned = None;
                 }
@@ -351,14 +353,14 @@ impl Protocol {
     }
 
     /// Returns the authoritative states of the payer's and the payee's shard.
-    fn sides(self, state: &State) -> (Shard, Shard) {
+    fn payer_and_payee_shards(self, state: &State) -> (Shard, Shard) {
         (state.shards[self.owner(state, SOURCE)], state.shards[self.owner(state, TARGET)])
     }
 
     /// A credit is always covered by a debit or reserved funds, a debit by a credit or a pending leg, and the
     /// two sides of a closed transfer agree.
     fn conserves_money(self, state: &State) -> bool {
-        let (payer, payee) = self.sides(state);
+        let (payer, payee) = self.payer_and_payee_shards(state);
         let is_pending = payee.leg == Some(Leg::Pending);
         payee.credits <= payer.debits + u8::from(payer.is_reserved)
             && payer.debits <= payee.credits + u8::from(is_pending)
@@ -367,7 +369,7 @@ impl Protocol {
 
     /// Returns whether a run without faults closes the transfer.
     fn terminates(self, mut state: State) -> bool {
-        while matches!(state.split, Split::Released | Split::TakenOver) {
+        while matches!(state.split, SplitPhase::Released | SplitPhase::TakenOver) {
             self.advance_split(&mut state);
         }
         let shard = self.owner(&state, SOURCE);
@@ -386,7 +388,7 @@ impl Model for Protocol {
 
     fn init_states(&self) -> Vec<State> {
         let (shards, drivers, sent, decisions) = Default::default();
-        let empty = State { shards, drivers, sent, split: Split::NotStarted, decisions };
+        let empty = State { shards, drivers, sent, split: SplitPhase::NotStarted, decisions };
         let mut with_held_id = empty;
         with_held_id.shards[TARGET].id_holder = Some(IdHolder::Uncontested);
         // A reservation's leg has a derived id.
@@ -396,7 +398,7 @@ impl Model for Protocol {
     fn actions(&self, state: &State, actions: &mut Vec<Action>) {
         actions.extend([Action::Submit, Action::Expire, Action::AdvanceSplit]);
         actions.extend([false, true].map(|posts| Action::Resolve { posts }));
-        if state.split == Split::Released {
+        if state.split == SplitPhase::Released {
             actions.push(Action::AbandonSplit);
         }
         for shard in SHARDS {
@@ -432,17 +434,17 @@ impl Model for Protocol {
         vec![
             Property::<Self>::always("conservation", |model, state| model.conserves_money(state)),
             Property::<Self>::always("at most once", |model, state| {
-                let (payer, payee) = model.sides(state);
+                let (payer, payee) = model.payer_and_payee_shards(state);
                 payer.debits <= 1 && payee.credits <= 1
             }),
             Property::<Self>::always("final decisions", |_, state| state.decisions != [true, true]),
             Property::<Self>::always("termination", |model, state| model.terminates(*state)),
             Property::<Self>::sometimes("posted by the child", |model, state| {
-                let (payer, payee) = model.sides(state);
+                let (payer, payee) = model.payer_and_payee_shards(state);
                 state.sent[CHILD].contains(&true) && payer.row.is_none() && payee.credits == 1
             }),
             Property::<Self>::sometimes("rejected", |model, state| {
-                state.decisions[0] && model.sides(state).0.row.is_none()
+                state.decisions[0] && model.payer_and_payee_shards(state).0.row.is_none()
             }),
         ]
     }

@@ -29,21 +29,21 @@ impl Runner<'_> {
     /// Executes an agreement command. Returns whether the line was one.
     pub(crate) fn agreement_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
-            "rule" => self.rule(args)?,
-            "hold" => self.hold(args)?,
-            "receivable" => self.receivable(args)?,
+            "rule" => self.rule_line(args)?,
+            "hold" => self.hold_line(args)?,
+            "receivable" => self.receivable_line(args)?,
             "standing" => self.standing_order(args)?,
             _ => return Ok(false),
         }
         Ok(true)
     }
 
-    pub(crate) fn currency_in(&mut self, account: AccountId) -> Currency {
+    pub(crate) fn account_currency(&mut self, account: AccountId) -> Currency {
         let found = self.subject.lookup_accounts(&[account]).remove(0);
         Currency::of(found.map_or(LedgerCode::new(156), |account| account.ledger))
     }
 
-    fn ids(&mut self, names: &str) -> Value {
+    fn account_ids_json(&mut self, names: &str) -> Value {
         names.split(',').map(|name| self.names.account(name).get().to_string()).collect()
     }
 
@@ -75,14 +75,14 @@ impl Runner<'_> {
         outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect()
     }
 
-    fn rule(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn rule_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action =
             args.optional_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
         let name = args.required("the account")?;
         let account = self.names.account(name);
         if action == "show" {
             let agreements = self.subject.spending_rules(account);
-            let currency = self.currency_in(account);
+            let currency = self.account_currency(account);
             self.show_agreements(name, agreements.as_ref(), currency);
             return Ok(());
         }
@@ -91,11 +91,11 @@ impl Runner<'_> {
         fields.insert("account_id".to_owned(), json!(account.get().to_string()));
         for (key, value) in args.unused_options() {
             let (key, value) = match key {
-                "payees" => (key, self.ids(value)),
+                "payees" => (key, self.account_ids_json(value)),
                 "rest_to" => (key, json!(self.names.account(value).get().to_string())),
                 "codes" => ("payee_codes", value.split(',').map(Value::from).collect()),
                 "payment_max" | "day_max" | "total_max" => {
-                    (key, json!(self.currency_in(account).amount(value)?.get().to_string()))
+                    (key, json!(self.account_currency(account).amount(value)?.get().to_string()))
                 }
                 other => (other, json!(value)),
             };
@@ -104,7 +104,7 @@ impl Runner<'_> {
         self.send_agreement(name, fields)
     }
 
-    fn hold(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn hold_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action = args.optional_of(&["place", "release"]).ok_or("expected place or release after hold")?;
         let name = args.required("the account")?;
         let account = self.names.account(name);
@@ -115,13 +115,13 @@ impl Runner<'_> {
         put("account_id", json!(account.get().to_string()));
         put("reference", json!(self.names.transfer(reference).get().to_string()));
         if let Some(amount) = args.optional() {
-            put("amount", json!(self.currency_in(account).amount(amount)?.get().to_string()));
+            put("amount", json!(self.account_currency(account).amount(amount)?.get().to_string()));
         }
         if let Some(left) = args.option("left") {
-            put("left", json!(self.currency_in(account).amount(left)?.get().to_string()));
+            put("left", json!(self.account_currency(account).amount(left)?.get().to_string()));
         }
         if let Some(names) = args.option("released_by") {
-            put("released_by", self.ids(names));
+            put("released_by", self.account_ids_json(names));
         }
         if let Some(by) = args.option("by") {
             put("by", json!(self.names.account(by).get().to_string()));
@@ -153,7 +153,7 @@ impl Runner<'_> {
         }
     }
 
-    fn receivable(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn receivable_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action = args.optional_of(&["confirm", "pass", "sell", "show"]);
         let action = action.ok_or("expected confirm, pass, sell or show after receivable")?;
         let claim = args.required("the receivable's name")?;
@@ -169,7 +169,7 @@ impl Runner<'_> {
             return Err("-> is missing".to_owned());
         }
         let to = self.names.account(args.required("the destination account")?);
-        let currency = self.currency_in(from);
+        let currency = self.account_currency(from);
         let amount = currency.amount(args.required("the amount")?)?;
         let mut fields = Map::new();
         let mut put = |key: &str, value: Value| fields.insert(key.to_owned(), value);

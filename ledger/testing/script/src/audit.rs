@@ -18,7 +18,7 @@ struct Totals {
 }
 
 /// Returns one line per ledger, or an error if the ledger is inconsistent.
-pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
+pub(crate) fn audit_ledgers(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
     let everything = QueryFilter { limit: u32::MAX, ..QueryFilter::default() };
     let accounts = subject.query_accounts(&everything);
     let transfers = subject.query_transfers(&everything);

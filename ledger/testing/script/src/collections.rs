@@ -39,14 +39,14 @@ const QUERIES: [[&str; 4]; 5] = [
     ],
 ];
 
-const AMOUNTS: [&str; 9] =
+const AMOUNT_FIELDS: [&str; 9] =
     ["overdue", "principal", "next_due", "due", "collected", "disbursed", "written_off", "amount", "paid"];
 
 /// Formats those of an object's fields that have a value.
-fn describe(object: &Value, names: &str, currency: Currency) -> String {
+fn format_fields(object: &Value, names: &str, currency: Currency) -> String {
     let field = |name: &str| {
         let text = object[name].as_str().map_or_else(|| object[name].to_string(), str::to_owned);
-        let text = match text.parse::<i128>().ok().filter(|_| AMOUNTS.contains(&name)) {
+        let text = match text.parse::<i128>().ok().filter(|_| AMOUNT_FIELDS.contains(&name)) {
             Some(minor) => {
                 format!(
                     "{}{}",
@@ -90,7 +90,7 @@ impl Runner<'_> {
             let (key, value) = match key {
                 "loan" => ("loan_id", self.names.loan(value).to_string()),
                 "id" => (key, self.names.transfer(value).get().to_string()),
-                "amount" => (key, self.currency_in(account).amount(value)?.get().to_string()),
+                "amount" => (key, self.account_currency(account).amount(value)?.get().to_string()),
                 _ => (key, value.to_owned()),
             };
             fields.insert(key.to_owned(), json!(value));
@@ -117,7 +117,7 @@ impl Runner<'_> {
         let result = self.run_report(&request)?;
         self.output.push((*verb).to_owned());
         for row in result[*rows].as_array().into_iter().flatten() {
-            let text = describe(row, names, currency_of(row));
+            let text = format_fields(row, names, currency_of(row));
             let account = row["account_id"].as_str().and_then(|id| id.parse().ok());
             self.output.push(match account {
                 Some(id) => output::list_line(&self.names.account_name(fen_book::AccountId::new(id)), &text),
@@ -132,10 +132,12 @@ impl Runner<'_> {
         let case = self.run_report(&json!({"op": "lookup_collection_cases", "ids": [id]}))?;
         let (names, currency) =
             ("days_past_due overdue officer branch reminders reminded_on", currency_of(&case));
-        self.output.push(output::line(name, &describe(&case, names, currency)));
+        self.output.push(output::line(name, &format_fields(&case, names, currency)));
         for promise in case["promises"].as_array().into_iter().flatten() {
-            self.output
-                .push(output::list_line("promise", &describe(promise, "amount due_on paid state", currency)));
+            self.output.push(output::list_line(
+                "promise",
+                &format_fields(promise, "amount due_on paid state", currency),
+            ));
         }
         Ok(())
     }

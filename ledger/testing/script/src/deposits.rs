@@ -14,7 +14,7 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::loans::{example, set};
+use crate::loans::{load_example_product, set_field};
 use crate::output;
 use crate::run::Runner;
 use fen_book::agreement::command::AgreementCommand;
@@ -24,7 +24,7 @@ use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Map, Value, json};
 
 /// The labels of the bank's postings to a deposit, by transfer code.
-const POSTINGS: [(u16, &str); 5] = [
+const POSTING_LABELS: [(u16, &str); 5] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax"),
     (PENALTY_CODE, "penalty"),
@@ -50,13 +50,13 @@ impl Runner<'_> {
     }
 
     fn deposit_product(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let mut product = example("deposits", args.option("from").unwrap_or(name))?;
+        let mut product = load_example_product("deposits", args.option("from").unwrap_or(name))?;
         for (key, value) in args.unused_options() {
             if value.starts_with('[') {
                 let list = serde_json::from_str(value).map_err(|error| format!("{key}: {error}"))?;
                 product.insert(key.to_owned(), list);
             } else {
-                set(&mut product, key, value)?;
+                set_field(&mut product, key, value)?;
             }
         }
         let id = product.get("id").and_then(Value::as_str).and_then(|id| id.parse().ok()).unwrap_or(0);
@@ -88,7 +88,7 @@ impl Runner<'_> {
                 "on" => ("effective_on", json!(value)),
                 "renews" => (key, json!(value == "yes")),
                 "ceiling" | "floor" => {
-                    (key, json!(self.currency_in(account).amount(value)?.get().to_string()))
+                    (key, json!(self.account_currency(account).amount(value)?.get().to_string()))
                 }
                 other => (other, json!(value)),
             };
@@ -133,14 +133,14 @@ impl Runner<'_> {
 
     fn deposit_postings(&mut self, name: &str) {
         let account_id = self.names.account(name);
-        let currency = self.currency_in(account_id);
+        let currency = self.account_currency(account_id);
         let limit = u32::try_from(EVENTS_MAX).unwrap_or(u32::MAX);
         let filter =
             AccountFilter { account_id, limit, debits: true, credits: true, ..AccountFilter::default() };
         let found = self.subject.account_transfers(&filter);
         self.output.push(format!("posted to {name}"));
         for transfer in found {
-            let label = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get());
+            let label = POSTING_LABELS.iter().find(|(code, _)| *code == transfer.code.get());
             let Some((_, label)) = label.filter(|_| !transfer.amount.is_zero()) else { continue };
             let sign = if transfer.debit_account_id == account_id { "-" } else { "" };
             self.output.push(format!("  {label:<9} {sign}{}", currency.print(transfer.amount)));
@@ -149,7 +149,7 @@ impl Runner<'_> {
 
     fn show_deposit(&mut self, name: &str) -> Result<(), String> {
         let account_id = self.names.account(name);
-        let currency = self.currency_in(account_id);
+        let currency = self.account_currency(account_id);
         let view = self.subject.deposit(account_id).ok_or_else(|| format!("{name} is not a deposit"))?;
         let money = |minor: i128| {
             let sign = if minor < 0 { "-" } else { "" };

@@ -12,10 +12,10 @@ use fen_book::{
 };
 
 /// The default timeout of a pending transfer.
-const TIMEOUT: &str = "7d";
+const DEFAULT_PENDING_TIMEOUT: &str = "7d";
 
 /// The ledger used when neither account of a transfer exists: CNY.
-const LEDGER: LedgerCode = LedgerCode::new(156);
+const FALLBACK_LEDGER: LedgerCode = LedgerCode::new(156);
 
 impl Runner<'_> {
     /// `open NAME CURRENCY [overdraft=yes] [kind=asset] [history=yes] [closed=yes] [at=MOMENT] [limit=AMOUNT]
@@ -70,7 +70,7 @@ impl Runner<'_> {
     }
 
     /// `limit NAME AMOUNT`
-    pub(crate) fn limit(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    pub(crate) fn limit_line(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the account's name")?;
         let account_id = self.names.account(name);
         let currency = self.currency_of(account_id, account_id);
@@ -94,7 +94,11 @@ impl Runner<'_> {
 
     /// `pay A -> B AMOUNT id=NAME [balancing=debit|credit|both] ...`, and `pend` with `[timeout=7d|none]
     /// [closing=debit|credit|both]`.
-    pub(crate) fn movement(&mut self, args: &mut ScriptArgs<'_>, kind: TransferFlags) -> Result<(), String> {
+    pub(crate) fn pay_or_pend_line(
+        &mut self,
+        args: &mut ScriptArgs<'_>,
+        kind: TransferFlags,
+    ) -> Result<(), String> {
         let debit = self.names.account(args.required("the payer")?);
         if !args.consume("->") {
             return Err("expected `->` between the payer and the payee".to_owned());
@@ -109,8 +113,8 @@ impl Runner<'_> {
         transfer.code = Code::new(args.number("code")?.unwrap_or(1));
         transfer.flags = transfer.flags.with(kind);
         if kind == TransferFlags::PENDING && !transfer.flags.contains(TransferFlags::IMPORTED) {
-            let timeout = args.option("timeout").unwrap_or(TIMEOUT);
-            let seconds = if timeout == "none" { 0 } else { time::seconds(timeout)? };
+            let timeout = args.option("timeout").unwrap_or(DEFAULT_PENDING_TIMEOUT);
+            let seconds = if timeout == "none" { 0 } else { time::parse_duration_seconds(timeout)? };
             transfer.timeout = TimeoutSeconds::new(seconds);
         }
         let balancing = (TransferFlags::BALANCING_DEBIT, TransferFlags::BALANCING_CREDIT);
@@ -133,7 +137,7 @@ impl Runner<'_> {
     }
 
     /// `post PENDING [AMOUNT] [id=NAME]`, `void PENDING [AMOUNT] [id=NAME]`.
-    pub(crate) fn resolution(
+    pub(crate) fn post_or_void_line(
         &mut self,
         args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
@@ -145,7 +149,7 @@ impl Runner<'_> {
         transfer.pending_id = pending_id;
         transfer.flags = transfer.flags.with(kind);
         transfer.code = Code::new(args.number("code")?.unwrap_or(0));
-        let currency = Currency::of(self.ledgers.get(&pending_id).copied().unwrap_or(LEDGER));
+        let currency = Currency::of(self.ledgers.get(&pending_id).copied().unwrap_or(FALLBACK_LEDGER));
         transfer.amount = match args.optional() {
             Some(amount) => currency.amount(amount)?,
             None if posts => Amount::MAX,
@@ -174,11 +178,11 @@ impl Runner<'_> {
     fn currency_of(&mut self, debit: AccountId, credit: AccountId) -> Currency {
         let found = self.subject.lookup_accounts(&[debit, credit]);
         let account = found.into_iter().flatten().next();
-        account.map_or_else(|| Currency::of(LEDGER), |account| Currency::of(account.ledger))
+        account.map_or_else(|| Currency::of(FALLBACK_LEDGER), |account| Currency::of(account.ledger))
     }
 
     /// Parses an event given field by field. `again` starts from the previous one.
-    pub(crate) fn fields(
+    pub(crate) fn raw_event_line(
         &mut self,
         args: &mut ScriptArgs<'_>,
         kind: LineKind,

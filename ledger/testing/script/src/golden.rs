@@ -106,7 +106,7 @@ pub fn script<'s>(
     let file = |source| ScriptError::File { path: path.to_owned(), source };
     let text = fs::read_to_string(path).map_err(file)?;
     let sections = file::read(&text);
-    let run = run::run(&sections, open(run::start(&sections)))
+    let run = run::run(&sections, open(run::initial_time(&sections)))
         .map_err(|reason| ScriptError::Line { path: path.to_owned(), reason })?;
     if blessing == Blessing::Bless {
         let blessed = file::write(&sections, &run.output);

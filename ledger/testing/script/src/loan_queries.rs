@@ -6,7 +6,7 @@
 //! ```
 
 use crate::args::ScriptArgs;
-use crate::loans::{components, read, set, status_text};
+use crate::loans::{command_from_fields, format_components, set_field, status_text};
 use crate::output;
 use crate::run::Runner;
 use crate::subject::{LoanQuery, LoanQueryResult};
@@ -28,9 +28,9 @@ impl Runner<'_> {
             let mut fields = Map::new();
             fields.insert("op".to_owned(), Value::from("reschedule"));
             for (key, value) in args.unused_options() {
-                set(&mut fields, key, value)?;
+                set_field(&mut fields, key, value)?;
             }
-            let ExecCommand::Loans(_, mut events) = read(&fields)? else {
+            let ExecCommand::Loans(_, mut events) = command_from_fields(&fields)? else {
                 return Err("expected a loan event".to_owned());
             };
             let Some(LoanAction::Reschedule(change)) =
@@ -43,7 +43,7 @@ impl Runner<'_> {
         match self.subject.loan_query(query) {
             LoanQueryResult::Quote(quote) => {
                 let money = self.money_formatter(name);
-                let (payoff, owed) = (money(quote.payoff), components(&quote.owed, &money));
+                let (payoff, owed) = (money(quote.payoff), format_components(&quote.owed, &money));
                 self.output.push(output::line(name, &format!("settles at {payoff} on {}: {owed}", quote.on)));
             }
             LoanQueryResult::Preview(view) => {

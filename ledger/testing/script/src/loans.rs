@@ -52,12 +52,12 @@ impl Runner<'_> {
         match verb {
             "product" => self.product(args)?,
             "day-end" => self.day_end(args)?,
-            "loan" => self.loan_state(args)?,
-            "instalments" => self.instalments(args)?,
-            "price" => self.price(args)?,
+            "loan" => self.show_loan(args)?,
+            "instalments" => self.show_instalments(args)?,
+            "price" => self.show_price(args)?,
             "quote" | "preview" => self.loan_query(verb, args)?,
-            "entries" => self.entries(args)?,
-            "control" => self.control(args)?,
+            "entries" => self.show_entries(args)?,
+            "control" => self.show_control_accounts(args)?,
             event if LOAN_OPS.contains(&event.replace('-', "_").as_str()) => self.loan_event(event, args)?,
             _ => return Ok(false),
         }
@@ -68,10 +68,10 @@ impl Runner<'_> {
     fn product(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the product's name")?;
         let file = args.option("from").unwrap_or(name);
-        let mut product = example("products", file)?;
+        let mut product = load_example_product("products", file)?;
         for (key, value) in args.all_options() {
             if key != "from" {
-                set(&mut product, key, value)?;
+                set_field(&mut product, key, value)?;
             }
         }
         let id = product.get("id").and_then(Value::as_str).and_then(|id| id.parse().ok()).unwrap_or(0);
@@ -80,7 +80,7 @@ impl Runner<'_> {
             product.get("ledger").and_then(Value::as_u64).and_then(|ledger| u32::try_from(ledger).ok());
         self.product_ledgers.insert(id, LedgerCode::new(ledger.unwrap_or(0)));
         product.insert("op".to_owned(), Value::from("put_product"));
-        let ExecCommand::PutProducts(products) = read(&product)? else {
+        let ExecCommand::PutProducts(products) = command_from_fields(&product)? else {
             return Err("expected a product command".to_owned());
         };
         for product in products {
@@ -141,9 +141,9 @@ impl Runner<'_> {
                 "due" => "due_on",
                 other => other,
             };
-            set(&mut fields, key, value)?;
+            set_field(&mut fields, key, value)?;
         }
-        let ExecCommand::Loans(_, events) = read(&fields)? else {
+        let ExecCommand::Loans(_, events) = command_from_fields(&fields)? else {
             return Err("expected a loan event".to_owned());
         };
         let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
@@ -167,7 +167,7 @@ impl Runner<'_> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), Value::from("day_end"));
         fields.insert("through".to_owned(), Value::from(day));
-        let ExecCommand::DayEnd(through) = read(&fields)? else {
+        let ExecCommand::DayEnd(through) = command_from_fields(&fields)? else {
             return Err("expected a day-end command".to_owned());
         };
         let mut loans = 0_u64;
@@ -220,7 +220,7 @@ impl Runner<'_> {
     }
 
     /// `loan NAME`
-    fn loan_state(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_loan(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
         let money = self.money_formatter(name);
@@ -239,7 +239,7 @@ impl Runner<'_> {
         let text = format!(
             "{}{late}{accrual}: owes {}{overpaid}, settles at {}",
             loan.state.name().replace('_', " "),
-            components(&loan.outstanding, &money),
+            format_components(&loan.outstanding, &money),
             money(loan.payoff)
         );
         self.output.push(output::line(name, &text));
@@ -247,7 +247,7 @@ impl Runner<'_> {
     }
 
     /// `instalments NAME`
-    fn instalments(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_instalments(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
         self.output.push(format!("instalments of {name}"));
@@ -266,7 +266,7 @@ impl Runner<'_> {
             } else {
                 format!(", {} of it borne by others", money(row.subsidised))
             };
-            let due = components(&row.due, &money);
+            let due = format_components(&row.due, &money);
             let paid = money(row.paid.total());
             self.output.push(format!(
                 "  {n} {}{kind}  {due}{subsidised}; paid {paid}, open {}",
@@ -277,7 +277,7 @@ impl Runner<'_> {
     }
 
     /// `price NAME`
-    fn price(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_price(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
         let cost = loan.annual_cost().map_or_else(|| "nothing".to_owned(), |cost| format!("{cost} % a year"));
@@ -287,7 +287,7 @@ impl Runner<'_> {
     }
 
     /// `entries NAME event=EVENT`
-    fn entries(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_entries(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the loan's name")?;
         let event = args.option("event").ok_or("event= is missing")?;
         let (loan, id) = (self.names.loan(name), self.names.transfer(event));
@@ -324,7 +324,7 @@ impl Runner<'_> {
     }
 
     /// `control PRODUCT`
-    fn control(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
+    fn show_control_accounts(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the product's name")?;
         let product = self.names.product(name);
         let currency = Currency::of(self.product_ledgers.get(&product).copied().unwrap_or(CNY));
@@ -352,7 +352,7 @@ impl Runner<'_> {
 }
 
 /// Formats the non-zero components.
-pub(crate) fn components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
+pub(crate) fn format_components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
     let named = [
         ("principal", components.principal),
         ("interest", components.interest),
@@ -401,7 +401,7 @@ fn past_participle(verb: &str) -> &'static str {
 }
 
 /// Loads a product from an examples directory as JSON.
-pub(crate) fn example(directory: &str, name: &str) -> Result<Map<String, Value>, String> {
+pub(crate) fn load_example_product(directory: &str, name: &str) -> Result<Map<String, Value>, String> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples").join(directory);
     let path = directory.join(format!("{name}.toml"));
     let text = std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
@@ -414,11 +414,11 @@ pub(crate) fn example(directory: &str, name: &str) -> Result<Map<String, Value>,
 
 /// Sets a field by its path, as in `limits.borrowers=1`. `yes` and `no` are booleans, and `none` removes the
 /// field.
-pub(crate) fn set(fields: &mut Map<String, Value>, path: &str, text: &str) -> Result<(), String> {
+pub(crate) fn set_field(fields: &mut Map<String, Value>, path: &str, text: &str) -> Result<(), String> {
     if let Some((first, rest)) = path.split_once('.') {
         let inner = fields.entry(first).or_insert_with(|| Value::Object(Map::new()));
         let inner = inner.as_object_mut().ok_or_else(|| format!("{first} has no fields"))?;
-        return set(inner, rest, text);
+        return set_field(inner, rest, text);
     }
     let value = match text {
         "none" => {
@@ -435,7 +435,7 @@ pub(crate) fn set(fields: &mut Map<String, Value>, path: &str, text: &str) -> Re
 }
 
 /// Parses the fields into a command, as if they were a client's JSON.
-pub(crate) fn read(fields: &Map<String, Value>) -> Result<ExecCommand, String> {
+pub(crate) fn command_from_fields(fields: &Map<String, Value>) -> Result<ExecCommand, String> {
     let text = Value::Object(fields.clone()).to_string();
     let json = fen_json::parse(&text).map_err(|malformed| malformed.to_string())?;
     parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))

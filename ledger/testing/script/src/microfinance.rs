@@ -45,7 +45,7 @@ impl Runner<'_> {
         let mut currency = Currency::of(LedgerCode::new(156));
         if operation.spec().routing != RoutingKey::AllShards {
             let account = self.names.account(args.required("the account")?);
-            currency = self.currency_in(account);
+            currency = self.account_currency(account);
             fields.insert("account_id".to_owned(), json!(account.get().to_string()));
         }
         for (key, value) in args.unused_options() {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 /// The spacing of ids, which are assigned in order of first use. It covers the longest chain, because ending
 /// a chain uses that many consecutive ids. Small numbers remain free for scripts that specify ids directly.
-const STEP: u128 = 10_000;
-const _: () = assert!(STEP as usize > EVENTS_MAX);
+const ID_SPACING: u128 = 10_000;
+const _: () = assert!(ID_SPACING as usize > EVENTS_MAX);
 
 /// The names of one kind of record.
 #[derive(Debug)]
@@ -29,7 +29,7 @@ impl NameTable {
         if let Ok(number) = name.parse() {
             return number;
         }
-        let next = STEP * (1 + self.ids.len() as u128);
+        let next = ID_SPACING * (1 + self.ids.len() as u128);
         let id = *self.ids.entry(name.to_owned()).or_insert(next);
         self.names.insert(id, name.to_owned());
         id
@@ -39,7 +39,7 @@ impl NameTable {
         if id == u128::MAX {
             return "max".to_owned();
         }
-        let offset = id % STEP;
+        let offset = id % ID_SPACING;
         match self.names.get(&(id - offset)) {
             Some(name) if offset == 0 => name.clone(),
             Some(name) => format!("{name}+{offset}"),

@@ -46,15 +46,15 @@ pub(crate) fn created(request: &Transfer, stored: &Transfer, pending: Option<&Tr
         format!(" {} of {}", currency.print(stored.amount), currency.print(request.amount))
     };
     if stored.flags.contains(TransferFlags::PENDING) {
-        format!("pending{amount}{}", until(stored.timestamp, stored.timeout))
+        format!("pending{amount}{}", format_expiry(stored.timestamp, stored.timeout))
     } else {
         format!("posted{amount}")
     }
 }
 
-fn until(timestamp: Timestamp, timeout: TimeoutSeconds) -> String {
+fn format_expiry(timestamp: Timestamp, timeout: TimeoutSeconds) -> String {
     match timestamp.checked_after(timeout) {
-        Some(end) if !timeout.is_zero() => format!(" until {}", time::print(end)),
+        Some(end) if !timeout.is_zero() => format!(" until {}", time::format_timestamp(end)),
         Some(_) | None => String::new(),
     }
 }
@@ -70,9 +70,9 @@ pub(crate) fn rejected(
         return "exists".to_owned();
     }
     let available_amount = if status == CreateTransferStatus::ExceedsCredits {
-        debit.and_then(available)
+        debit.and_then(format_available)
     } else if status == CreateTransferStatus::ExceedsDebits {
-        credit.and_then(available)
+        credit.and_then(format_available)
     } else {
         None
     };
@@ -91,7 +91,7 @@ pub(crate) fn opening_status(status: OpeningStatus) -> String {
 }
 
 /// Formats the available amount of an account with a limit.
-fn available(position: &Position) -> Option<String> {
+fn format_available(position: &Position) -> Option<String> {
     let account = &position.account;
     let currency = Currency::of(account.ledger);
     let remaining = |covered: Amount, posted: Amount, pending: Amount| {
@@ -110,7 +110,7 @@ fn available(position: &Position) -> Option<String> {
 
 /// Formats balances as the account holder sees them: "posted 75.00  pending 40.00 out". The bank's own assets
 /// are counted from the debit side.
-pub(crate) fn balances(balances: &Balances, currency: Currency, asset: bool) -> String {
+pub(crate) fn format_balances(balances: &Balances, currency: Currency, asset: bool) -> String {
     let (plus, minus, incoming, outgoing) = if asset {
         (balances.debits_posted, balances.credits_posted, balances.debits_pending, balances.credits_pending)
     } else {
@@ -126,11 +126,11 @@ pub(crate) fn balances(balances: &Balances, currency: Currency, asset: bool) -> 
 }
 
 /// Formats a balance line: "Customers:Anna  posted 75.00  pending 0.00  available 75.00".
-pub(crate) fn balance(name: &str, position: &Position) -> String {
+pub(crate) fn balance_line(name: &str, position: &Position) -> String {
     let account = &position.account;
     let currency = Currency::of(account.ledger);
-    let mut text = format!("{name}  {}", balances(&account.balances(), currency, is_asset(account)));
-    if let Some(remaining) = available(position) {
+    let mut text = format!("{name}  {}", format_balances(&account.balances(), currency, is_asset(account)));
+    if let Some(remaining) = format_available(position) {
         text.push_str("  available ");
         text.push_str(&remaining);
     }
@@ -146,16 +146,19 @@ pub(crate) fn balance(name: &str, position: &Position) -> String {
 
 /// Formats an account's balances immediately after a transfer: "Anna posted 75.00 pending 40.00 out".
 pub(crate) fn balance_after(name: &str, after: &Balances, account: &Account) -> String {
-    format!("{name} {}", balances(after, Currency::of(account.ledger), is_asset(account)).replace("  ", " "))
+    format!(
+        "{name} {}",
+        format_balances(after, Currency::of(account.ledger), is_asset(account)).replace("  ", " ")
+    )
 }
 
 /// Formats one of an account's open reservations: "  card-1  40.00 until 2026-03-09".
-pub(crate) fn open_pending(pending: &OpenPending, ledger: LedgerCode, names: &ScriptNames) -> String {
+pub(crate) fn reservation_line(pending: &OpenPending, ledger: LedgerCode, names: &ScriptNames) -> String {
     let amount = Currency::of(ledger).print(pending.amount);
     let until = if pending.expires_at.is_zero() {
         String::new()
     } else {
-        format!(" until {}", time::print(pending.expires_at))
+        format!(" until {}", time::format_timestamp(pending.expires_at))
     };
     list_line(&names.transfer_name(pending.id), &format!("{amount}{until}"))
 }
@@ -166,7 +169,7 @@ pub(crate) fn is_asset(account: &Account) -> bool {
 }
 
 /// Formats one line of a statement: "salary  100.00 from Bank:Cash".
-pub(crate) fn entry(transfer: &Transfer, account: &Account, names: &ScriptNames) -> String {
+pub(crate) fn statement_line(transfer: &Transfer, account: &Account, names: &ScriptNames) -> String {
     let amount = Currency::of(transfer.ledger).print(transfer.amount);
     let other = if transfer.debit_account_id == account.id {
         format!("to {}", names.account_name(transfer.credit_account_id))

@@ -7,8 +7,8 @@ use crate::{output, time};
 use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timestamp};
 
 /// The query limit if the script sets none.
-const LIMIT: u32 = 8_189;
-const _: () = assert!(LIMIT as usize == EVENTS_MAX);
+const DEFAULT_QUERY_LIMIT: u32 = 8_189;
+const _: () = assert!(DEFAULT_QUERY_LIMIT as usize == EVENTS_MAX);
 
 impl Runner<'_> {
     /// Executes `balance`, `position`, `show`, `statement`, `history` or `query`.
@@ -29,7 +29,7 @@ impl Runner<'_> {
         let id = self.names.account(name);
         let position = self.subject.position(id);
         self.output.push(match &position {
-            Some(position) => output::balance(name, position),
+            Some(position) => output::balance_line(name, position),
             None => output::line(name, "not found"),
         });
         Ok(position)
@@ -39,8 +39,10 @@ impl Runner<'_> {
     fn position(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         if let Some(position) = self.balance(args)? {
             let ledger = position.account.ledger;
-            let lines =
-                position.pendings.iter().map(|pending| output::open_pending(pending, ledger, &self.names));
+            let lines = position
+                .pendings
+                .iter()
+                .map(|pending| output::reservation_line(pending, ledger, &self.names));
             self.output.extend(lines);
         }
         Ok(())
@@ -69,7 +71,7 @@ impl Runner<'_> {
         let account = self.account(name).unwrap_or_default();
         let found = self.subject.account_transfers(&filter);
         self.output.push(format!("statement of {name}"));
-        let lines = found.iter().map(|transfer| output::entry(transfer, &account, &self.names));
+        let lines = found.iter().map(|transfer| output::statement_line(transfer, &account, &self.names));
         self.output.extend(lines);
         self.end_of_list(found.len());
         Ok(())
@@ -86,8 +88,11 @@ impl Runner<'_> {
         for line in &lines {
             let transfer = transfers.iter().find(|transfer| transfer.timestamp == line.timestamp);
             let transfer = transfer.ok_or("a history line's timestamp matches no entry")?;
-            let balances =
-                output::balances(&line.balances, Currency::of(account.ledger), output::is_asset(&account));
+            let balances = output::format_balances(
+                &line.balances,
+                Currency::of(account.ledger),
+                output::is_asset(&account),
+            );
             let label = self.names.transfer_name(transfer.id);
             self.output.push(output::list_line(&label, &balances));
         }
@@ -99,7 +104,7 @@ impl Runner<'_> {
     fn query(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let kind = args.required("`accounts` or `transfers`")?;
         let reversed = args.consume("reversed");
-        let (timestamp_min, timestamp_max) = self.period(args)?;
+        let (timestamp_min, timestamp_max) = self.parse_time_range(args)?;
         let ledger = args.option("currency").map(Currency::named).transpose()?;
         let filter = QueryFilter {
             user_data_128: args.number("user_data_128")?.unwrap_or(0),
@@ -109,7 +114,7 @@ impl Runner<'_> {
             code: args.number("code")?.unwrap_or(0),
             timestamp_min,
             timestamp_max,
-            limit: args.number("limit")?.unwrap_or(LIMIT),
+            limit: args.number("limit")?.unwrap_or(DEFAULT_QUERY_LIMIT),
             reversed,
         };
         let names: Vec<String> = match kind {
@@ -137,7 +142,7 @@ impl Runner<'_> {
         let debits_only = args.consume("debits");
         let credits_only = args.consume("credits");
         let reversed = args.consume("reversed");
-        let (timestamp_min, timestamp_max) = self.period(args)?;
+        let (timestamp_min, timestamp_max) = self.parse_time_range(args)?;
         Ok(AccountFilter {
             account_id: self.names.account(name),
             user_data_128: args.number("user_data_128")?.unwrap_or(0),
@@ -146,7 +151,7 @@ impl Runner<'_> {
             code: args.number("code")?.unwrap_or(0),
             timestamp_min,
             timestamp_max,
-            limit: args.number("limit")?.unwrap_or(LIMIT),
+            limit: args.number("limit")?.unwrap_or(DEFAULT_QUERY_LIMIT),
             debits: !credits_only,
             credits: !debits_only,
             reversed,
@@ -155,19 +160,23 @@ impl Runner<'_> {
 
     /// Parses `from=` and `to=`. Each is a day (in its entirety) or a record's name (its timestamp), and both
     /// are inclusive.
-    fn period(&mut self, args: &mut ScriptArgs<'_>) -> Result<(Timestamp, Timestamp), String> {
+    fn parse_time_range(&mut self, args: &mut ScriptArgs<'_>) -> Result<(Timestamp, Timestamp), String> {
         let from = match args.option("from") {
-            Some(text) => self.bound(text, |day_start| day_start)?,
+            Some(text) => self.parse_time_bound(text, |day_start| day_start)?,
             None => Timestamp::ZERO,
         };
         let to = match args.option("to") {
-            Some(text) => self.bound(text, time::end_of_day)?,
+            Some(text) => self.parse_time_bound(text, time::end_of_day)?,
             None => Timestamp::ZERO,
         };
         Ok((from, to))
     }
 
-    fn bound(&mut self, text: &str, from_day_start: fn(Timestamp) -> Timestamp) -> Result<Timestamp, String> {
+    fn parse_time_bound(
+        &mut self,
+        text: &str,
+        from_day_start: fn(Timestamp) -> Timestamp,
+    ) -> Result<Timestamp, String> {
         if text == "max" {
             return Ok(Timestamp::MAX);
         }

@@ -63,7 +63,7 @@ pub(crate) struct Runner<'s> {
 }
 
 /// Returns the initial time of a script's clock.
-pub(crate) fn start(sections: &[ScriptSection]) -> Timestamp {
+pub(crate) fn initial_time(sections: &[ScriptSection]) -> Timestamp {
     let mut lines = sections.iter().flat_map(|section| &section.lines);
     let day = lines.find_map(|line| line.strip_prefix("day ")).unwrap_or(FIRST_DAY);
     time::parse_timestamp(day.trim()).unwrap_or(Timestamp::ZERO)
@@ -104,7 +104,7 @@ pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) ->
                 section.first_line
             ));
         }
-        runner.output.extend(audit::lines(runner.subject.as_mut())?);
+        runner.output.extend(audit::audit_ledgers(runner.subject.as_mut())?);
         if runner.uses_loans {
             runner.output.push(audit::audit_loans(runner.subject.as_mut())?);
         }
@@ -117,35 +117,35 @@ impl Runner<'_> {
     pub(crate) fn line(&mut self, line: &str) -> Result<(), String> {
         let mut args = ScriptArgs::of(line);
         match args.required("the verb")? {
-            "day" => self.day(args.required("the day")?)?,
-            "wait" => self.subject.tick(time::nanoseconds(args.required("the duration")?)?),
+            "day" => self.advance_to_day(args.required("the day")?)?,
+            "wait" => self.subject.tick(time::parse_duration_ns(args.required("the duration")?)?),
             "open" => self.open(&mut args)?,
-            "limit" => self.limit(&mut args)?,
-            "pay" => self.movement(&mut args, TransferFlags::NONE)?,
-            "pend" => self.movement(&mut args, TransferFlags::PENDING)?,
+            "limit" => self.limit_line(&mut args)?,
+            "pay" => self.pay_or_pend_line(&mut args, TransferFlags::NONE)?,
+            "pend" => self.pay_or_pend_line(&mut args, TransferFlags::PENDING)?,
             "post" if args.consume("chain") => {
                 self.end_chain(&mut args, TransferFlags::POST_PENDING_TRANSFER)?;
             }
             "void" if args.consume("chain") => {
                 self.end_chain(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?;
             }
-            "post" => self.resolution(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
-            "void" => self.resolution(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
+            "post" => self.post_or_void_line(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
+            "void" => self.post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
             "batch" => self.begin(None)?,
             "chain" if args.consume("open") => self.begin(Some(ChainTermination::Dangling))?,
             "chain" => self.begin(Some(ChainTermination::End))?,
             "end" => self.end()?,
             "account" => {
                 self.last_account = AccountOpening::default();
-                self.fields(&mut args, LineKind::Account, "account")?;
+                self.raw_event_line(&mut args, LineKind::Account, "account")?;
             }
             "transfer" => {
                 self.last_transfer = Transfer::default();
-                self.fields(&mut args, LineKind::Transfer, "transfer")?;
+                self.raw_event_line(&mut args, LineKind::Transfer, "transfer")?;
             }
             "again" => {
                 let kind = self.last_kind.ok_or("`again` needs a preceding `account` or `transfer` line")?;
-                self.fields(&mut args, kind, "again")?;
+                self.raw_event_line(&mut args, kind, "again")?;
             }
             verb if self.loan_line(verb, &mut args)? => {}
             verb if self.agreement_line(verb, &mut args)? => {}
@@ -157,13 +157,13 @@ impl Runner<'_> {
         args.finish()
     }
 
-    fn day(&mut self, day: &str) -> Result<(), String> {
+    fn advance_to_day(&mut self, day: &str) -> Result<(), String> {
         let now = self.subject.clock();
         let day_start = time::parse_timestamp(day)?;
         let ahead = day_start.get().checked_sub(now.get());
-        self.subject.tick(
-            ahead.ok_or_else(|| format!("{day} is in the past: the clock is at {}", time::print(now)))?,
-        );
+        self.subject.tick(ahead.ok_or_else(|| {
+            format!("{day} is in the past: the clock is at {}", time::format_timestamp(now))
+        })?);
         Ok(())
     }
 

@@ -30,7 +30,7 @@ impl Runner<'_> {
             other => return Err(format!("every={other}: expected day, week or month")),
         };
         let debit = self.names.account(payer);
-        let currency = self.currency_in(debit);
+        let currency = self.account_currency(debit);
         let instruction = Instruction {
             name: name.to_owned(),
             debit_account_id: debit,
@@ -44,7 +44,7 @@ impl Runner<'_> {
             given_by: payer.to_owned(),
             cancelled_by: String::new(),
         };
-        let text = self.register(&BatchOrder::Instruct(Box::new(instruction.clone())));
+        let text = self.send_registry_command(&BatchOrder::Instruct(Box::new(instruction.clone())));
         if text == "created" {
             self.standing_orders.orders.push((instruction, format!("{payer} -> {payee} {amount}")));
         }
@@ -52,7 +52,7 @@ impl Runner<'_> {
         Ok(())
     }
 
-    fn register(&mut self, order: &BatchOrder) -> String {
+    fn send_registry_command(&mut self, order: &BatchOrder) -> String {
         let Reply::Batch(reply) = self.subject.apply(&Command::Batch(&order.encode())) else {
             panic!("expected a registry reply")
         };
@@ -68,7 +68,7 @@ impl Runner<'_> {
     /// Makes the payments due up to the business date.
     pub(crate) fn pay_standing_orders(&mut self, today: BusinessDate) -> Result<(), String> {
         while let Some(day) = self.next_standing_order_date().filter(|day| *day <= today) {
-            self.register(&BatchOrder::Begin { day });
+            self.send_registry_command(&BatchOrder::Begin { day });
             self.standing_orders.last_paid_on = day;
             let on = Day::from_number(day.get()).unwrap_or(Day::MAX);
             let due = self.standing_orders.orders.iter().filter(|(instruction, _)| instruction.falls_on(day));

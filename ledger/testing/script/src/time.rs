@@ -29,7 +29,7 @@ pub(crate) fn end_of_day(start: Timestamp) -> Timestamp {
 }
 
 /// Parses a duration such as "7d", "3h", "10m", "90s" or "5ns".
-pub(crate) fn nanoseconds(text: &str) -> Result<u64, String> {
+pub(crate) fn parse_duration_ns(text: &str) -> Result<u64, String> {
     let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (count, unit) = text.split_at(split);
     let unit = match unit {
@@ -45,13 +45,13 @@ pub(crate) fn nanoseconds(text: &str) -> Result<u64, String> {
 }
 
 /// Parses a duration in whole seconds, as used for timeouts.
-pub(crate) fn seconds(text: &str) -> Result<u32, String> {
-    let nanoseconds = nanoseconds(text)?;
+pub(crate) fn parse_duration_seconds(text: &str) -> Result<u32, String> {
+    let nanoseconds = parse_duration_ns(text)?;
     u32::try_from(nanoseconds / SECOND).map_err(|_| format!("`{text}` exceeds the maximum timeout"))
 }
 
 /// Formats a timestamp as its date, plus the time of day if it is at least a second past midnight.
-pub(crate) fn print(timestamp: Timestamp) -> String {
+pub(crate) fn format_timestamp(timestamp: Timestamp) -> String {
     let since = SignedDuration::from_nanos_i128(i128::from(timestamp.get()));
     let Ok(time) = jiff::Timestamp::from_duration(since) else { return format!("stamp {timestamp}") };
     let time = time.to_zoned(TimeZone::UTC);
@@ -68,17 +68,17 @@ mod tests {
 
     #[test]
     fn dates_and_times_round_trip() {
-        assert_eq!(print(parse_timestamp("2026-03-02").unwrap()), "2026-03-02");
-        assert_eq!(print(parse_timestamp("2026-03-02+5").unwrap()), "2026-03-02");
-        assert_eq!(print(parse_timestamp("2026-03-02T10:30:00").unwrap()), "2026-03-02 10:30:00");
+        assert_eq!(format_timestamp(parse_timestamp("2026-03-02").unwrap()), "2026-03-02");
+        assert_eq!(format_timestamp(parse_timestamp("2026-03-02+5").unwrap()), "2026-03-02");
+        assert_eq!(format_timestamp(parse_timestamp("2026-03-02T10:30:00").unwrap()), "2026-03-02 10:30:00");
         assert_eq!(parse_timestamp("1970-01-02").unwrap(), Timestamp::new(DAY));
         assert!(parse_timestamp("yesterday").is_err());
     }
 
     #[test]
     fn durations_require_a_unit() {
-        assert_eq!(seconds("7d").unwrap(), 604_800);
-        assert_eq!(nanoseconds("5ns").unwrap(), 5);
-        assert!(nanoseconds("5").is_err());
+        assert_eq!(parse_duration_seconds("7d").unwrap(), 604_800);
+        assert_eq!(parse_duration_ns("5ns").unwrap(), 5);
+        assert!(parse_duration_ns("5").is_err());
     }
 }

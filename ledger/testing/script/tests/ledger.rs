@@ -32,7 +32,7 @@ impl Clock for ManualClock {
 }
 
 /// A ledger on an in-memory disk, with fault injection.
-struct OnDisk {
+struct FaultyDiskSubject {
     ledger: Option<Ledger>,
     disk: MemoryDisk,
     manual_clock: Arc<ManualClock>,
@@ -41,7 +41,7 @@ struct OnDisk {
     rng: u64,
 }
 
-impl OnDisk {
+impl FaultyDiskSubject {
     fn new(start: Timestamp, seed: u64) -> Self {
         let rng = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1;
         let manual_clock = Arc::new(ManualClock(AtomicU64::new(start.get())));
@@ -71,7 +71,7 @@ impl OnDisk {
     }
 }
 
-impl Subject for OnDisk {
+impl Subject for FaultyDiskSubject {
     fn between_lines(&mut self) {
         match self.below(12) {
             0 => {}
@@ -150,9 +150,9 @@ impl Subject for OnDisk {
 }
 
 /// A ledger in memory.
-struct InMemory(Ledger);
+struct InMemorySubject(Ledger);
 
-impl Subject for InMemory {
+impl Subject for InMemorySubject {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         execute(&self.0, command)
     }
@@ -246,7 +246,7 @@ fn all_scripts() -> Vec<PathBuf> {
 #[test]
 fn in_memory_ledger_matches_golden_output() {
     for path in all_scripts() {
-        let open = |start| Box::new(InMemory(Ledger::in_memory(start))) as Box<dyn Subject>;
+        let open = |start| Box::new(InMemorySubject(Ledger::in_memory(start))) as Box<dyn Subject>;
         golden::script(&path, Blessing::Check, open).unwrap_or_else(|error| panic!("{error}"));
     }
 }
@@ -259,7 +259,7 @@ fn on_disk_ledger_matches_golden_output_under_crashes() {
     println!("seeds {seeds:?}");
     for seed in seeds {
         for path in all_scripts() {
-            let open = |start| Box::new(OnDisk::new(start, seed)) as Box<dyn Subject>;
+            let open = |start| Box::new(FaultyDiskSubject::new(start, seed)) as Box<dyn Subject>;
             golden::script(&path, Blessing::Check, open)
                 .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         }

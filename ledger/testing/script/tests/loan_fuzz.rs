@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 
 /// Generates a value for a field: usually of the right type and including boundary values, occasionally of
 /// any type.
-fn value(field: &'static str) -> BoxedStrategy<Value> {
+fn field_value_strategy(field: &'static str) -> BoxedStrategy<Value> {
     let text = |choices: &'static [&'static str]| prop::sample::select(choices).prop_map(Value::from).boxed();
     let date = || {
         let near = (0..900_i32)
@@ -82,11 +82,14 @@ fn json_object_strategy(
 ) -> BoxedStrategy<Map<String, Value>> {
     let always: Vec<_> = required
         .iter()
-        .map(|field| value(field).prop_map(move |value| Some((*field, value))).boxed())
+        .map(|field| field_value_strategy(field).prop_map(move |value| Some((*field, value))).boxed())
         .collect();
     let sometimes: Vec<_> = optional
         .iter()
-        .map(|field| prop::option::weighted(0.2, value(field).prop_map(move |value| (*field, value))).boxed())
+        .map(|field| {
+            prop::option::weighted(0.2, field_value_strategy(field).prop_map(move |value| (*field, value)))
+                .boxed()
+        })
         .collect();
     (always, sometimes)
         .prop_map(|(always, sometimes)| {
@@ -96,7 +99,7 @@ fn json_object_strategy(
         .boxed()
 }
 
-const TERMS: &[&str] = &[
+const LOAN_TERM_FIELDS: &[&str] = &[
     "due_dates",
     "first_due_on",
     "amortisation",
@@ -111,7 +114,7 @@ const TERMS: &[&str] = &[
     "later_draws",
 ];
 
-const RULES: &[&str] = &[
+const PRODUCT_RULE_FIELDS: &[&str] = &[
     "amortisation",
     "interest",
     "interest_accrual",
@@ -168,7 +171,7 @@ fn line() -> BoxedStrategy<Value> {
             _ => &["id", "loan_id", "amount"],
         };
         let optional: &'static [&'static str] = match *op {
-            "open_line" | "disburse" => TERMS,
+            "open_line" | "disburse" => LOAN_TERM_FIELDS,
             "charge" => &["due_on"],
             "sell" => &["price", "effective_on"],
             "waive" => &["kind", "amount", "effective_on"],
@@ -192,7 +195,7 @@ fn line() -> BoxedStrategy<Value> {
 }
 
 fn product() -> BoxedStrategy<Value> {
-    json_object_strategy(&["period"], RULES)
+    json_object_strategy(&["period"], PRODUCT_RULE_FIELDS)
         .prop_map(|mut fields| {
             fields.insert("op".to_owned(), Value::from("put_product"));
             fields.insert("ledger".to_owned(), json!(156));
@@ -202,7 +205,7 @@ fn product() -> BoxedStrategy<Value> {
 }
 
 /// Returns the number of cases per run: a small default, or `PROPTEST_CASES` if set.
-fn cases() -> u32 {
+fn case_count() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(96)
 }
 
@@ -274,7 +277,7 @@ impl Fixture {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: case_count(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn arbitrary_lines_preserve_invariants(

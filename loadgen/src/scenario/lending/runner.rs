@@ -1,6 +1,6 @@
 //! Sets up a lending scenario and runs the one that the plan names.
 
-use super::{Lending, LendingTally, customers};
+use super::{LendingRun, LendingTally, background_workload};
 use crate::deployment::{Deployment, RunHost};
 use crate::error::{LoadError, LoadResult};
 use crate::loans::{Borrowers, Expected};
@@ -28,10 +28,10 @@ pub(in crate::scenario) fn run(
     report.rss_empty_bytes = site.usage().resident;
     let auto_debit = matches!(plan.scenario, Scenario::DayEnd | Scenario::Shenzhen);
     let borrowers = Borrowers { seed: plan.seed, base: plan.base(), count: plan.loans, auto_debit };
-    let lending = Lending { plan, site: &site, borrowers, progress };
+    let lending = LendingRun { plan, site: &site, borrowers, progress };
     let mut tally = LendingTally {
         borrowers: Expected::new(borrowers),
-        customers: check::Expected::new(customers(plan)),
+        customers: check::Expected::new(background_workload(plan)),
         next: 0,
     };
     lending.open()?;

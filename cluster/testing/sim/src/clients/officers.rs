@@ -28,14 +28,14 @@ pub fn payer_principal(payer: u64) -> Principal {
 }
 
 /// The security officers' client. See the module documentation.
-pub struct Officers {
+pub struct SecurityOfficers {
     client: SimClient,
     payers: u64,
     /// The time at which each currently barred payer lost access.
     barred_since: BTreeMap<u64, u64>,
 }
 
-impl Officers {
+impl SecurityOfficers {
     /// Creates the officers for `payers` payers, whose grants are enforced when this returns.
     pub async fn set_up(client: SimClient, payers: u64) -> Self {
         let mut officers = Self { client: client.reports_denials(), payers, barred_since: BTreeMap::new() };

@@ -49,7 +49,7 @@ pub struct CompletedFile {
 }
 
 /// A client that sends payment files.
-pub struct Payroll {
+pub struct PayrollClient {
     client: SimClient,
     /// Commands that were still in flight when their file was interrupted.
     orphaned: Vec<JoinHandle<()>>,
@@ -83,7 +83,7 @@ impl PayrollChannel {
     }
 }
 
-fn unexpected<T>() -> Result<T, LedgerError> {
+fn mismatched_response<T>() -> Result<T, LedgerError> {
     Err(LedgerError::Other("the response does not match the request".to_owned()))
 }
 
@@ -92,45 +92,45 @@ impl PaymentLedger for PayrollChannel {
         if let PayrollResponse::Date(date) = self.call(PayrollRequest::Date)? {
             Ok(date)
         } else {
-            unexpected()
+            mismatched_response()
         }
     }
     fn registry(&self, command: &BatchOrder) -> Result<BatchReply, LedgerError> {
         if let PayrollResponse::Registry(reply) = self.call(PayrollRequest::Registry(command.clone()))? {
             Ok(reply)
         } else {
-            unexpected()
+            mismatched_response()
         }
     }
     fn batches(&self, _message_id: Option<&str>) -> Result<Vec<BatchEntry>, LedgerError> {
-        unexpected()
+        mismatched_response()
     }
     fn batch_limits(&self) -> BatchLimits {
         BatchLimits { transfers: TRANSFERS_PER_COMMAND, orders: 0, chain: 0, in_flight: 3 }
     }
     fn send(&self, _openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
-        let ItemCommands::Transfers(transfers) = work else { return unexpected() };
+        let ItemCommands::Transfers(transfers) = work else { return mismatched_response() };
         // Commands are sent sequentially, as with a real cluster: this one is sent when its result is
         // awaited.
         Ok(Box::new(move || {
             if let PayrollResponse::Transfers(responses) = self.call(PayrollRequest::Transfers(transfers))? {
                 Ok(responses)
             } else {
-                unexpected()
+                mismatched_response()
             }
         }))
     }
     fn standing_instructions(&self, _which: Which) -> Result<Instructions, LedgerError> {
-        unexpected()
+        mismatched_response()
     }
     fn executed_at(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
-        unexpected()
+        mismatched_response()
     }
     fn collected(&self, _loan: u128, _events: &[u128]) -> Result<Collected, LedgerError> {
-        unexpected()
+        mismatched_response()
     }
     fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
-        unexpected()
+        mismatched_response()
     }
 }
 
@@ -165,7 +165,7 @@ fn execute_file(
     run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
 }
 
-impl Payroll {
+impl PayrollClient {
     /// Creates a client that has sent no files.
     pub fn new(client: SimClient) -> Self {
         Self { client, orphaned: Vec::new() }
@@ -295,7 +295,7 @@ impl Payroll {
                     break None;
                 }
                 Ok(_) if request_count > interrupt_after => break None,
-                Ok(PayrollRequest::Date) => PayrollResponse::Date(self.date().await),
+                Ok(PayrollRequest::Date) => PayrollResponse::Date(self.fetch_business_date().await),
                 Ok(PayrollRequest::Registry(command)) => {
                     PayrollResponse::Registry(self.registry(&command).await)
                 }
@@ -313,7 +313,7 @@ impl Payroll {
         result
     }
 
-    async fn date(&mut self) -> Option<BusinessDate> {
+    async fn fetch_business_date(&mut self) -> Option<BusinessDate> {
         let request = wire::BatchQuery { after: records::halves(u128::MAX), ..wire::BatchQuery::default() };
         let list = self
             .client

@@ -44,7 +44,7 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
     for source in 0..shards.len() {
         for _step in 0..STEPS_MAX {
             let Some((_, transfer)) = shards[source].due_after(0, 1).pop() else { break };
-            if let Err(fault) = take_step(&mut shards, source, &transfer) {
+            if let Err(fault) = advance_cross_shard_transfer(&mut shards, source, &transfer) {
                 return trace.fail(&format!("restored backup: {fault}"));
             }
         }
@@ -72,7 +72,11 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
 }
 
 /// Applies the next step of a cross-shard transfer to both shards' ledgers, as their leaders would.
-fn take_step(shards: &mut [ShardLedger], source: usize, transfer: &CrossShardTransfer) -> Result<(), String> {
+fn advance_cross_shard_transfer(
+    shards: &mut [ShardLedger],
+    source: usize,
+    transfer: &CrossShardTransfer,
+) -> Result<(), String> {
     let target = usize::try_from(transfer.target).unwrap_or(0).wrapping_sub(1);
     let pair = (u32::try_from(source).unwrap_or(0) + 1, transfer.target);
     if target >= shards.len() {

@@ -35,7 +35,7 @@ impl GrantReader {
             steps::kind::CALLER => {
                 self.caller = String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
             }
-            steps::kind::GRANTS if response != WRONG_SHARD => self.grant(body),
+            steps::kind::GRANTS if response != WRONG_SHARD => self.apply_grants_update(body),
             kind::CREATE_TRANSFERS | steps::kind::OUT => {
                 let may_pay = !self.is_closed || self.may_pay.get(&self.caller).copied().unwrap_or(false);
                 let rejection = parse_rejection(response);
@@ -53,7 +53,7 @@ impl GrantReader {
         }
     }
 
-    fn grant(&mut self, body: &[u8]) {
+    fn apply_grants_update(&mut self, body: &[u8]) {
         let update: Value = serde_json::from_slice(body).unwrap_or_default();
         self.is_closed |= update["is_closed"] == true;
         let permits_payment = |role: &Value| {

@@ -23,7 +23,7 @@ type Outcomes = BTreeMap<EventId, Vec<Outcome<LoanStatus>>>;
 pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, ReplayedLog>) {
     let mut outcomes = Outcomes::new();
     for (shard, replay) in shards {
-        decoded(trace, *shard, &replay.commands, &mut outcomes);
+        collect_outcomes(trace, *shard, &replay.commands, &mut outcomes);
     }
     let dates: BTreeSet<_> = shards.values().map(|replay| replay.date).collect();
     if dates.len() > 1 {
@@ -54,7 +54,7 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
 }
 
 /// Collects the outcomes that one shard's ledger returned.
-fn decoded(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut Outcomes) {
+fn collect_outcomes(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut Outcomes) {
     let mut date = BusinessDate::default();
     for applied in applied.iter().filter(|applied| applied.kind == kind::LOANS) {
         let command = LoanCommand::decode(&applied.body).ok();

@@ -105,7 +105,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
     let mut balances = PostedSums::new();
     for payment in &trade.payments {
         match payment.status {
-            Some(Status::Created | Status::Exists) => pay(&mut balances, &payment.transfer),
+            Some(Status::Created | Status::Exists) => add_to_posted_sums(&mut balances, &payment.transfer),
             Some(rejected) if is_rule_violation(rejected) => {
                 trace.cover("payment rejected by a spending rule");
             }
@@ -159,7 +159,7 @@ fn is_rule_violation(status: Status) -> bool {
     )
 }
 
-fn pay(balances: &mut PostedSums, transfer: &Transfer) {
+fn add_to_posted_sums(balances: &mut PostedSums, transfer: &Transfer) {
     balances.entry(transfer.debit_account_id).or_default().0 += transfer.amount.get();
     balances.entry(transfer.credit_account_id).or_default().1 += transfer.amount.get();
 }
@@ -242,7 +242,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
         });
         if matches!(assignment.how, How::Sold | How::Paid | How::Returned) {
             let (debit_account_id, credit_account_id) = (assignment.to, assignment.from);
-            pay(
+            add_to_posted_sums(
                 balances,
                 &Transfer {
                     debit_account_id,
@@ -290,24 +290,25 @@ fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState)
 }
 
 /// The amount that a company has spent under its spending rule.
-struct Spent {
+struct RuleSpending {
     rule: SpendingRule,
     sum: u128,
     payments: u32,
 }
 
 /// The spending rules in the part of one shard's log read so far.
-struct RuleReader<'a> {
+struct SpendingRuleChecker<'a> {
     shard: u32,
     directory: &'a Directory,
-    rules: BTreeMap<AccountId, Spent>,
+    rules: BTreeMap<AccountId, RuleSpending>,
     /// Cross-shard payments that may still be rejected.
     in_flight: BTreeMap<TransferId, Transfer>,
 }
 
 /// Checks every payment in a shard's log against the payer's spending rule at that time.
-pub fn check_rules(trace: &Trace, directory: &Directory, shard: u32, commands: &[AppliedCommand]) {
-    let mut reader = RuleReader { shard, directory, rules: BTreeMap::new(), in_flight: BTreeMap::new() };
+pub fn check_spending_rules(trace: &Trace, directory: &Directory, shard: u32, commands: &[AppliedCommand]) {
+    let mut reader =
+        SpendingRuleChecker { shard, directory, rules: BTreeMap::new(), in_flight: BTreeMap::new() };
     for command in commands {
         if let Err(message) = reader.read(command) {
             trace.fail(&format!("shard {shard}: {message}"));
@@ -315,7 +316,7 @@ pub fn check_rules(trace: &Trace, directory: &Directory, shard: u32, commands: &
     }
 }
 
-impl RuleReader<'_> {
+impl SpendingRuleChecker<'_> {
     fn read(&mut self, command: &AppliedCommand) -> Result<(), String> {
         match command.kind {
             kind::AGREEMENTS => self.read_agreements(command),
@@ -375,7 +376,7 @@ impl RuleReader<'_> {
             if order.act == AgreementAction::EndRule {
                 self.rules.remove(&order.account_id);
             } else if let AgreementAction::SetRule(rule) = order.act {
-                self.rules.insert(order.account_id, Spent { rule: *rule, sum: 0, payments: 0 });
+                self.rules.insert(order.account_id, RuleSpending { rule: *rule, sum: 0, payments: 0 });
             } else if let AgreementAction::Receivable(order) = order.act
                 && let ReceivableAction::Sell { passing, price } = order.act
             {

@@ -78,9 +78,9 @@ struct AccountState {
     responded_ms: u64,
 }
 
-type States = BTreeMap<AccountId, Vec<AccountState>>;
+type AccountHistories = BTreeMap<AccountId, Vec<AccountState>>;
 
-fn posted(model: &Model, account: AccountId) -> (u128, u128) {
+fn posted_totals(model: &Model, account: AccountId) -> (u128, u128) {
     let balances = model.balances(account);
     (balances.debits_posted.get(), balances.credits_posted.get())
 }
@@ -118,8 +118,8 @@ fn check_shard(
     model: &mut Model,
     opened: Timestamp,
     (events, sent): (&[TrailEvent], &[SentPayment]),
-) -> States {
-    let mut states = States::new();
+) -> AccountHistories {
+    let mut states = AccountHistories::new();
     for event in events {
         if is_blocked_by_in_flight_funds(model, event, sent) {
             trace.cover("in-flight cross-shard funds were not spendable");
@@ -149,7 +149,7 @@ fn check_shard(
                 if posts_pending { model.lookup_transfers(&[transfer.pending_id])[0] } else { None };
             let effective = reserved.as_ref().unwrap_or(transfer);
             for account in [effective.debit_account_id, effective.credit_account_id] {
-                let posted = posted(model, account);
+                let posted = posted_totals(model, account);
                 let account_states = states.entry(account).or_default();
                 if account_states.last().map_or((0, 0), |state| state.posted) != posted {
                     account_states.push(AccountState { posted, requested_ms, responded_ms });
@@ -162,7 +162,7 @@ fn check_shard(
 
 /// Checks that each read returned a state that the ledger held between its request and its response, and
 /// never an older state than an earlier read returned.
-fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, shard: u32) {
+fn check_reads(sim_cluster: &SimCluster, states: &AccountHistories, history: &History, shard: u32) {
     let trace = &sim_cluster.trace;
     let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running.as_ref()) else { return };
     let directory = running.0.context().router.directory();

@@ -4,7 +4,7 @@
 //! checkpoints, snapshots, restarts and repairs changed nothing. The shadow book of a shard created by a
 //! split starts from its parent's, at the command after which the copy was made.
 
-use super::Digests;
+use super::ReplicaDigests;
 use super::grants::GrantReader;
 use crate::log_recorder::{LogRecorder, ShardLog};
 use crate::rng::Rng;
@@ -46,7 +46,7 @@ pub struct ReplayedLog {
 
 impl LogRecorder {
     /// Replays a shard's log on the shadow book and returns its responses.
-    pub fn replay(&self, shard: u32, digests: &Digests) -> ReplayedLog {
+    pub fn replay(&self, shard: u32, digests: &ReplicaDigests) -> ReplayedLog {
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut book, mut commands, mut compared) = (self.initial_state(&logs, shard), Vec::new(), 0);
         let mut grants = GrantReader::default();
@@ -115,7 +115,7 @@ impl LogRecorder {
     /// Returns the state to which a shard's log was first applied: empty, or a copy of its parent.
     fn initial_state(&self, logs: &BTreeMap<u32, ShardLog>, shard: u32) -> ShardLedger {
         let copied = self.copies.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).copied();
-        let Some((parent, applied)) = copied else { return empty(shard) };
+        let Some((parent, applied)) = copied else { return empty_ledger(shard) };
         let (mut book, mut has_released) = (self.initial_state(logs, parent), false);
         for (_, entry_batch) in logs.get(&parent).into_iter().flatten().map(|(_, entry)| entry) {
             // Not every command is counted: the one that releases customers to the new shard may not be.
@@ -163,7 +163,7 @@ fn apply(
 }
 
 /// Creates an empty ledger.
-fn empty(shard: u32) -> ShardLedger {
+fn empty_ledger(shard: u32) -> ShardLedger {
     let shard_dir = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("second"));
     let opened = shard_dir.and_then(|shard_dir| {
         let store = shard_dir.store()?;

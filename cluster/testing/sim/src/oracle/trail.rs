@@ -75,7 +75,7 @@ fn clearing_account_of(source: u32, target: u32, transfer: &Transfer) -> Account
     clearing_account(source, target, transfer.ledger).unwrap_or(AccountId::ZERO)
 }
 
-struct Tracer<'a> {
+struct TrailBuilder<'a> {
     run_trace: &'a Trace,
     history: &'a History,
     directory: &'a Directory,
@@ -91,7 +91,7 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
         return Trail::default();
     };
     let directory = index.0.context().router.directory();
-    let mut tracer = Tracer {
+    let mut tracer = TrailBuilder {
         run_trace: &sim_cluster.trace,
         history,
         directory: &directory,
@@ -159,7 +159,7 @@ async fn records_of(
     records
 }
 
-impl Tracer<'_> {
+impl TrailBuilder<'_> {
     fn route(&self, transfer: &Transfer) -> Option<TransferRoute> {
         let shard = |account| shard_of_account(self.directory, account);
         match (shard(transfer.debit_account_id), shard(transfer.credit_account_id)) {

@@ -95,7 +95,7 @@ impl SimRun {
             }
             PlannedFault::DiskImage { node } => self.make_disk_image(node),
             PlannedFault::RestoreDiskImage { node } => self.restore_disk_image(node).await,
-            PlannedFault::Membership(change) => self.change(change).await,
+            PlannedFault::Membership(change) => self.change_membership(change).await,
             PlannedFault::Backups { count } => self.back_up(count),
         }
     }

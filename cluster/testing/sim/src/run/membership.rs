@@ -68,10 +68,10 @@ impl SimRun {
         running.map(|(node, _)| node.context().router.directory())
     }
 
-    pub(super) async fn change(&mut self, change: MembershipChange) {
+    pub(super) async fn change_membership(&mut self, change: MembershipChange) {
         let operator_request = match change {
-            MembershipChange::Replace { node } => self.replace(node, false).await,
-            MembershipChange::Wipe { node } => self.replace(node, true).await,
+            MembershipChange::Replace { node } => self.lose_and_replace_node(node, false).await,
+            MembershipChange::Wipe { node } => self.lose_and_replace_node(node, true).await,
             MembershipChange::Join => Some(OperatorRequest::Join(self.start_new_node().await)),
             MembershipChange::Move { shard, random } => self.move_request(shard, random),
             MembershipChange::InstallRelease { node } => {
@@ -205,9 +205,9 @@ impl SimRun {
         wire::Node { id, peer_address: address.clone(), client_address: address }
     }
 
-    /// Loses a node together with its disk. Does nothing while another replacement is in progress, so that a
-    /// quorum of every shard keeps its disks.
-    async fn replace(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
+    /// Simulates the loss of a node and its disk, and returns the request to replace it. Does nothing while
+    /// another replacement is in progress, so that a quorum of every shard keeps its disks.
+    async fn lose_and_replace_node(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
         let id = self.sim_cluster.hosts[node].id;
         let directory = self.directory()?;
         // The identity of its data directory is recorded shortly after it joins.

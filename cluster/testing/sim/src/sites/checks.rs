@@ -178,7 +178,7 @@ impl TwoSiteRun {
     /// Restores every node of the first site that has a disk image. If a majority is restored, no live peer
     /// may know what their logs held since: the only case in which entries can be lost. Entries that replicas
     /// apply afterwards are still compared with each other.
-    fn restore_first_from_images(&mut self) {
+    fn restore_first_site_from_images(&mut self) {
         let mut restored = 0;
         for host in &mut self.sites[0].hosts {
             if let Some((image, _)) = host.image.take() {
@@ -210,7 +210,7 @@ impl TwoSiteRun {
         copy_file(&self.copy, fence, &self.archive);
         let has_stale_disks = self.rng.chance(300_000);
         if has_stale_disks {
-            self.restore_first_from_images();
+            self.restore_first_site_from_images();
         }
         for index in 0..NODES {
             self.sites[0].start(index).await;

@@ -59,7 +59,7 @@ fn records_of(machine: &ShardMachine) -> Vec<Transfer> {
 }
 
 /// Reads each shard from the replica that has applied most.
-async fn books_of(site: &SimCluster) -> ShardRecords {
+async fn read_live_records(site: &SimCluster) -> ShardRecords {
     let mut books = ShardRecords::new();
     for (node, _) in site.hosts.iter().filter_map(|host| host.running.as_ref()) {
         for proposer in node.context().router.proposers() {
@@ -75,7 +75,7 @@ async fn books_of(site: &SimCluster) -> ShardRecords {
 }
 
 /// Reads the shards from the disks of nodes that have not started yet.
-fn books_on_disks(site: &SimCluster) -> std::io::Result<ShardRecords> {
+fn read_records_from_disk(site: &SimCluster) -> std::io::Result<ShardRecords> {
     let (host, mut books) = (&site.hosts[0], ShardRecords::new());
     let disk = Arc::new(host.disk.image());
     for name in disk.list(Path::new("shards"))? {
@@ -104,7 +104,7 @@ fn cut_at_takeover(mut books: ShardRecords, feed: &str) -> Result<ShardRecords, 
 }
 
 /// Writes an in-memory disk to a real directory.
-fn export(disk: &MemoryDisk, to: &Path) -> std::io::Result<()> {
+fn export_disk(disk: &MemoryDisk, to: &Path) -> std::io::Result<()> {
     let mut paths = Vec::new();
     collect_files(disk, Path::new(""), &mut paths);
     for path in paths {
@@ -176,7 +176,7 @@ impl TwoSiteRun {
         }
         let takeover = self.fail_over().await?;
         let missing = self.check_recovered_site(clients).await?;
-        let recovered = cut_at_takeover(books_of(&self.sites[1]).await, &takeover.feed)?;
+        let recovered = cut_at_takeover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
         for host in &mut self.sites[0].hosts {
             host.image = None;
         }
@@ -190,7 +190,7 @@ impl TwoSiteRun {
             self.sites[0].start(index).await;
         }
         self.supervise_for(Duration::from_secs(3)).await;
-        check_prefix(&recovered, &books_of(&self.sites[0]).await)
+        check_prefix(&recovered, &read_live_records(&self.sites[0]).await)
     }
 
     /// Copies the standby's fence to the primary's own archive.
@@ -207,8 +207,10 @@ impl TwoSiteRun {
         self.heal();
         let fence =
             wire::FenceRequest { cluster: self.sites[0].cluster_id.clone(), ..wire::FenceRequest::default() };
-        self.operate(0, async |gateway| Cluster::fence(gateway, Request::new(fence.clone())).await.map(drop))
-            .await?;
+        self.retry_until_accepted(0, async |gateway| {
+            Cluster::fence(gateway, Request::new(fence.clone())).await.map(drop)
+        })
+        .await?;
         let has_stopped = |run: &Self| {
             let mut nodes = run.sites[0].hosts.iter().filter_map(|host| host.running.as_ref());
             nodes.any(|(node, _)| node.context().status().fence.is_some_and(|fence| fence.stopped_at > 0))
@@ -216,7 +218,7 @@ impl TwoSiteRun {
         self.supervise_until("the primary confirms the fence", has_stopped).await?;
         self.sites[0].is_lost = true;
         self.update_client_endpoints();
-        self.operate(1, async |gateway| {
+        self.retry_until_accepted(1, async |gateway| {
             Cluster::promote(gateway, fen_api::promote_request(STANDBY_SITE, false)).await.map(drop)
         })
         .await?;
@@ -229,8 +231,8 @@ impl TwoSiteRun {
         self.wait_until_served(Instant::now()).await?;
         self.recovery_point_ms = u64::MAX;
         self.check_recovered_site(clients).await?;
-        let recovered = cut_at_takeover(books_of(&self.sites[1]).await, &takeover.feed)?;
-        let mut real = books_of(&self.sites[0]).await;
+        let recovered = cut_at_takeover(read_live_records(&self.sites[1]).await, &takeover.feed)?;
+        let mut real = read_live_records(&self.sites[0]).await;
         check_prefix(&recovered, &real)?;
         real.retain(|group, _| recovered.contains_key(group));
         // Reservations still expire on a fenced site.
@@ -251,13 +253,13 @@ impl TwoSiteRun {
         self.supervise_for(SETTLING_TIME).await;
         let nanoseconds = self.sites[0].hosts[0].clock.now() - (self.now_ms() - until_ms) * 1_000_000;
         let target = RestorePoint { nanoseconds, archive: directory.join("archive") };
-        export(&self.archive, &target.archive).map_err(|error| error.to_string())?;
+        export_disk(&self.archive, &target.archive).map_err(|error| error.to_string())?;
         let site = self.restore_site(directory, |backups, configs| {
             backup::restore_until(backups, (None, &target), configs, None, &|_progress| {})
         })?;
-        let recovered = books_on_disks(&site).map_err(|error| error.to_string())?;
-        check_prefix(&recovered, &books_of(&self.sites[0]).await)?;
-        self.check_nothing_after(&recovered, until_ms + CLOCK_TOLERANCE_MS)?;
+        let recovered = read_records_from_disk(&site).map_err(|error| error.to_string())?;
+        check_prefix(&recovered, &read_live_records(&self.sites[0]).await)?;
+        self.check_no_transfers_after(&recovered, until_ms + CLOCK_TOLERANCE_MS)?;
         self.start_site(site).await;
         self.sites[0].is_lost = true;
         self.update_client_endpoints();
@@ -265,7 +267,7 @@ impl TwoSiteRun {
         self.check_recovered_site(clients).await.map(drop)
     }
 
-    fn check_nothing_after(&self, recovered: &ShardRecords, until_ms: u64) -> Result<(), String> {
+    fn check_no_transfers_after(&self, recovered: &ShardRecords, until_ms: u64) -> Result<(), String> {
         let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
         let mut first_requests = BTreeMap::new();
         for sent in &history.transfers {
@@ -282,7 +284,7 @@ impl TwoSiteRun {
     }
 }
 
-async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, String> {
+async fn run_recovery_scenario(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, String> {
     let mut sim = TwoSiteRun::bootstrap(seed, trace.clone()).await;
     let client = |number| SimClient::new(seed, number, sim.client_context.clone());
     let clients: Vec<_> = (1..=3).map(|number| tokio::spawn(client(number).run(u64::MAX))).collect();
@@ -325,7 +327,8 @@ async fn run_in(directory: &Path, seed: u64, trace: &Trace) -> Result<u64, Strin
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let directory = super::scratch_directory(seed);
-    let outcome = super::simulate(seed, verbose, async |trace| run_in(&directory, seed, trace).await);
+    let outcome =
+        super::simulate(seed, verbose, async |trace| run_recovery_scenario(&directory, seed, trace).await);
     drop(std::fs::remove_dir_all(&directory));
     outcome
 }

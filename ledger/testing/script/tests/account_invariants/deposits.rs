@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 const SAVER: u128 = 2;
 const PRODUCT: u128 = 301;
 /// The number of days on which events happen. The deposit is closed after the last late credit has arrived.
-const DAYS: i64 = 130;
+const EVENT_DAYS: i64 = 130;
 const LATE_DAYS_MAX: i64 = 50;
 
 #[derive(Clone, Copy, Debug)]
@@ -72,7 +72,7 @@ impl Sequence {
         let product = random_product(rng, is_linear);
         let starts_on = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 364)).unwrap();
         let (may_overdraw, mut balance) = (is_linear || product.get("overdraft").is_some(), 1_000_000);
-        let mut days: Vec<i64> = (0..10).map(|_| rng.between(1, DAYS)).collect();
+        let mut days: Vec<i64> = (0..10).map(|_| rng.between(1, EVENT_DAYS)).collect();
         days.sort_unstable();
         let mut events = vec![(0, Event::Credit(balance, 0))];
         for day in days {
@@ -108,8 +108,8 @@ impl Sequence {
         bank
     }
 
-    fn run(&self, variant: Variant, behaviour: Behaviour) -> Run {
-        let (mut bank, mut run) = (self.open(behaviour), Run::default());
+    fn run(&self, variant: Variant, behaviour: Behaviour) -> RunResult {
+        let (mut bank, mut run) = (self.open(behaviour), RunResult::default());
         bank.closes_at_once = variant == Variant::DaysAtOnce;
         let mut record_day = |bank: &Bank| run.closing_balances.push((bank.today, bank.balance(SAVER)));
         let booked_on = |(day, event): (i64, Event)| match event {
@@ -123,7 +123,7 @@ impl Sequence {
             self.book_event(&mut bank, (id, self.day(day)), event, variant);
             run.books.push(bank.balances());
         }
-        bank.advance_to(self.day(DAYS + LATE_DAYS_MAX + 1), &mut record_day);
+        bank.advance_to(self.day(EVENT_DAYS + LATE_DAYS_MAX + 1), &mut record_day);
         run.books.push(bank.balances());
         bank.send(&json!({"op": "close_deposit", "account_id": SAVER}));
         let at_closing = bank.balance(SAVER);
@@ -184,7 +184,7 @@ impl Sequence {
 }
 
 #[derive(Default)]
-struct Run {
+struct RunResult {
     /// All balances after each event, before the closing, and 100 days after it.
     books: Vec<Balances>,
     /// The deposit's balance before each day-end.
@@ -193,8 +193,9 @@ struct Run {
     interest: i128,
 }
 
-/// Returns whether late credits changed the interest by more than the rounding of the postings and corrections.
-fn violates_d3(sequence: &Sequence, timely: &Run, behaviour: Behaviour) -> Option<String> {
+/// Describes the violation if late credits changed the interest by more than the rounding of the postings and
+/// corrections.
+fn violates_d3(sequence: &Sequence, timely: &RunResult, behaviour: Behaviour) -> Option<String> {
     let late = sequence.run(Variant::LateCredits, behaviour).interest;
     // A documented limitation: the correction itself earns interest on overdrawn days, at up to 12 % a year.
     let overdrawn_days = timely.closing_balances.iter().filter(|(_, balance)| *balance < 0).count();

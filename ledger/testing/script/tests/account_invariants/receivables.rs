@@ -31,7 +31,7 @@ enum Variant {
 }
 
 /// A bank with two receivables of one debtor, and what the manual expects of it.
-struct Trade {
+struct ReceivablesFixture {
     bank: Bank,
     seed: u64,
     due_dates: [Day; 2],
@@ -46,7 +46,7 @@ struct Trade {
     funded: i128,
 }
 
-impl Trade {
+impl ReceivablesFixture {
     fn new(seed: u64, rng: &mut Rng) -> Self {
         let today = Day::parse("2026-01-01").unwrap().plus_days(rng.between(0, 364)).unwrap();
         let mut bank = Bank::new(today, 156, Behaviour::NEWEST);
@@ -170,7 +170,7 @@ impl Trade {
 /// Runs a sequence, checks R3 to R5, and returns all balances after each step.
 fn run(seed: u64, variant: Variant) -> Vec<Balances> {
     let rng = &mut Rng(seed);
-    let (mut trade, mut books) = (Trade::new(seed, rng), Vec::new());
+    let (mut trade, mut books) = (ReceivablesFixture::new(seed, rng), Vec::new());
     trade.bank.closes_at_once = variant == Variant::DaysAtOnce;
     for id in 1..=14 {
         trade.step(id, rng, variant);

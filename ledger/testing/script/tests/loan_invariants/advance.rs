@@ -8,7 +8,7 @@ use fen_book::loan::row::{Row, RowKind};
 use fen_terms::{Accruing, Day, InterestMethod, Percent, Rate};
 
 /// Returns the events that set a rate, in the order in which they apply.
-pub(crate) fn rates(state: &Observation) -> Vec<(&Event, Percent)> {
+pub(crate) fn rate_changes(state: &Observation) -> Vec<(&Event, Percent)> {
     let mut rates = Vec::new();
     for event in &state.loan.events {
         if let EventKind::ChangeRate { rate } | EventKind::Restructure { rate: Some(rate), .. } = event.kind {
@@ -59,7 +59,7 @@ pub(crate) fn settlement_saving(state: &Observation) -> Money {
     else {
         return Money::ZERO;
     };
-    let rates = rates(state);
+    let rates = rate_changes(state);
     let mut millionths = 0;
     for offset in 0..row.from.days_until(view.as_of) {
         let day = row.from.plus_days(offset.into()).unwrap();

@@ -26,7 +26,7 @@ pub(crate) fn current_instalment_fee(view: &LoanView) -> Money {
 /// makes due today, or to which it allocates an advance payment.
 fn rescheduling_keeps_charges(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if !step.is_today(&["reschedule"]) || before.given_up.is_some() || before.owner.is_some() {
+    if !step.is_any_op_today(&["reschedule"]) || before.given_up.is_some() || before.owner.is_some() {
         return Ok(());
     }
     let [was, is] = [before, after].map(|view| view.outstanding.penalties + view.paid.penalties);

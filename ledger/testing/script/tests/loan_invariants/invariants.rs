@@ -1,7 +1,7 @@
 //! The loan invariants of `docs/loans.md`, as functions of what a client can observe before and after a
 //! step. None of them calls the code that calculates a loan.
 
-use super::advance::{rates, settlement_saving};
+use super::advance::{rate_changes, settlement_saving};
 use super::fees::current_instalment_fee;
 use super::grace::{free_until, may_be_deferred, may_be_free, may_bill_past_days};
 use super::scenario::{Observation, Operation};
@@ -17,7 +17,7 @@ use fen_book::loan::view::{LoanState, LoanView};
 use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, Rate, RateBasis};
 
 /// The tolerance for amounts that are rounded in different places, in minor units.
-pub(crate) const ROUNDING: i128 = 3;
+pub(crate) const ROUNDING_TOLERANCE: i128 = 3;
 
 /// One step and the state around it.
 pub(crate) struct Transition<'a> {
@@ -48,7 +48,7 @@ pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
 pub(crate) const INVARIANTS: [Invariant; 10] = [
-    ("L1", one_set_of_numbers),
+    ("L1", views_agree_with_ledger),
     ("L1", settled_loan_stays_settled),
     ("L2", past_is_fixed),
     ("L3", past_days_are_charged_once),
@@ -62,7 +62,7 @@ pub(crate) const INVARIANTS: [Invariant; 10] = [
 
 impl Transition<'_> {
     /// Returns whether the step is one of these events, effective today.
-    pub(crate) fn is_today(&self, ops: &[&str]) -> bool {
+    pub(crate) fn is_any_op_today(&self, ops: &[&str]) -> bool {
         self.operation.is_some_and(|event| ops.contains(&event.op) && event.on == self.after.view.as_of)
     }
 
@@ -122,7 +122,7 @@ pub(crate) fn income(state: &Observation) -> i128 {
     -(state.ledger[Role::InterestIncome] + state.ledger[Role::PenaltyIncome]).get()
 }
 
-fn one_set_of_numbers(step: &Transition<'_>) -> Check {
+fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
     let Observation { view, ledger, portfolio, .. } = step.after;
     require!(ledger[Role::Overpaid] == -view.overpaid, "the overpayment differs from the ledger");
     for row in &view.rows {
@@ -131,7 +131,7 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
         require!(lowest >= Money::ZERO, "the row due on {} is overpaid: {open:?}", row.due_on);
     }
     let is_owed = view.outstanding.principal.is_positive();
-    let is_repayment = step.is_today(&["repay", "prepay"]);
+    let is_repayment = step.is_any_op_today(&["repay", "prepay"]);
     require!(
         !is_repayment || !is_owed || view.overpaid <= step.before.view.overpaid,
         "overpaid, but principal is owed"
@@ -153,7 +153,7 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
     if step.product.subsidy.is_none() && !view.standing.is_non_accrual {
         let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
         let shown = bank_share(step.product, owed.interest - view.interest_paid_in_advance());
-        let tolerance = ROUNDING + step.settlement_day_interest();
+        let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest();
         // The ledger follows the scheduled principal, while a settlement follows the actual one.
         let saving = bank_share(step.product, settlement_saving(step.after));
         // The saving can be zero: a bullet loan's interest may be a fixed amount instead of accruing daily, and
@@ -170,7 +170,8 @@ fn one_set_of_numbers(step: &Transition<'_>) -> Check {
 
 fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    let is_harmless = step.operation.is_none() || step.is_today(&["repay", "prepay", "reschedule", "waive"]);
+    let is_harmless =
+        step.operation.is_none() || step.is_any_op_today(&["repay", "prepay", "reschedule", "waive"]);
     if is_harmless && matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
         require!(after.outstanding == before.outstanding, "a settled loan owes {:?}", after.outstanding);
     }
@@ -195,7 +196,7 @@ fn past_is_fixed(step: &Transition<'_>) -> Check {
     let subsidy = |rows: &[(Day, Money, Money, Money)]| rows.iter().map(|row| row.3).sum::<Money>();
     require!(subsidy(&before) == subsidy(&after), "the billed subsidy changed: {before:?} to {after:?}");
     require!(moves_arrears || before == after, "billed rows changed: {before:?} to {after:?}");
-    if step.is_today(&["reschedule"]) {
+    if step.is_any_op_today(&["reschedule"]) {
         let days = [step.before, step.after].map(|state| state.view.standing.days_past_due);
         require!(days[1] <= days[0], "days past due rose: {days:?}");
     }
@@ -215,15 +216,15 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     // A documented limitation: once a bullet loan accrues daily, a settlement follows the actual principal.
     let is_prepaid_bullet =
         step.product.terms.amortisation == Some(Amortisation::Bullet) && is_paid_ahead(before);
-    if step.is_today(&["reschedule"]) && is_prepaid_bullet {
-        require!(change <= ROUNDING, "the settlement amount rose by {change}");
-    } else if step.is_today(&["reschedule"]) {
+    if step.is_any_op_today(&["reschedule"]) && is_prepaid_bullet {
+        require!(change <= ROUNDING_TOLERANCE, "the settlement amount rose by {change}");
+    } else if step.is_any_op_today(&["reschedule"]) {
         // A day of a whole period and a day of a prorated one differ by the lengths of the months.
         let is_by_period = step.product.terms.accrual == Some(Accrual::PerPeriod);
-        let accrued =
-            before.accrued.max(after.accrued).get() + (before.paid.interest - paid_on_billed(before)).get();
+        let accrued = before.accrued.max(after.accrued).get()
+            + (before.paid.interest - interest_paid_on_due_rows(before)).get();
         let proration = if is_by_period { accrued / 6 } else { 0 };
-        let tolerance = ROUNDING + step.settlement_day_interest() + proration;
+        let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest() + proration;
         require!(change.abs() <= tolerance, "the settlement amount changed by {change}");
     } else if step.operation.is_none()
         && !is_paid_ahead(before)
@@ -243,14 +244,14 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
         let charged_days =
             free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
         let cost_min = at_both_rates(in_time, charged_days).min().unwrap() * borrower_percent / 100;
-        let tolerance = ROUNDING * i128::from(days) + step.settlement_day_interest();
+        let tolerance = ROUNDING_TOLERANCE * i128::from(days) + step.settlement_day_interest();
         let is_within = (cost_min - tolerance..=cost_max + tolerance).contains(&cost);
         require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
     }
     Ok(())
 }
 
-fn paid_on_billed(view: &LoanView) -> Money {
+fn interest_paid_on_due_rows(view: &LoanView) -> Money {
     view.rows.iter().filter(|row| row.due_on <= view.as_of).map(|row| row.paid.interest).sum()
 }
 
@@ -259,7 +260,7 @@ fn paid_on_billed(view: &LoanView) -> Money {
 fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
     let view = &step.after.view;
     let is_scheduled = step.product.interest_on == InterestOn::Schedule && !step.is_flat();
-    if !is_scheduled || view.state != LoanState::Active || !step.is_today(&["reschedule"]) {
+    if !is_scheduled || view.state != LoanState::Active || !step.is_any_op_today(&["reschedule"]) {
         return Ok(());
     }
     let rows = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
@@ -276,7 +277,8 @@ fn future_days_are_charged_once(step: &Transition<'_>) -> Check {
         let days = row.from.max(view.as_of).days_until(row.due_on);
         let charged = row.due.interest.get();
         // Months have 28 to 31 days, and a holiday moves a due date without changing a whole period.
-        let slack = if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING;
+        let slack =
+            if step.product.holidays.is_some() { interest(view, balance, 4) } else { 0 } + ROUNDING_TOLERANCE;
         if !may_be_free(step.after, row) {
             charged_min += interest(view, balance_min, days) * 90 / 100 - slack;
         }
@@ -303,7 +305,7 @@ fn proration_max(state: &Observation) -> i128 {
     let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on >= view.as_of);
     let start = current.map_or(view.as_of, |row| row.from);
     let (earlier, later): (Vec<_>, Vec<_>) =
-        rates(state).into_iter().partition(|(event, _)| event.effective_on <= start);
+        rate_changes(state).into_iter().partition(|(event, _)| event.effective_on <= start);
     let first = earlier.last().map_or(state.loan.contract.terms.rate.percent, |(_, percent)| *percent);
     let percents = later.into_iter().map(|(_, percent)| percent).chain([first]);
     percents.map(|percent| interest_at(Rate { percent, ..view.rate }, view.drawn, 5)).max().unwrap()
@@ -324,7 +326,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let subsidy = after.ledger[Role::SubsidyReceivable] - before.ledger[Role::SubsidyReceivable];
     let newly_billed = if is_moved_to_today { subsidy.or_zero().get() } else { 0 };
     let gain = income(after) - income(before) - newly_paid - newly_billed;
-    if step.is_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
+    if step.is_any_op_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
         // Only billed interest is in suspense. A settlement pays it partly with the interest that it refunds
         // on future instalments, so the total paid is no measure of it.
         let paid_on = |view: &LoanView| -> Money {
@@ -333,21 +335,27 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
             billed.map(|row| row.paid.interest).sum::<Money>() + view.paid.penalties
         };
         let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
-        require!(released <= paid + ROUNDING, "{released} left suspense, but {paid} was paid");
-    } else if step.is_today(&["reschedule", "write_off", "charge_off", "waive", "waive_debt", "disburse"])
-        && before.view.overpaid.is_zero()
+        require!(released <= paid + ROUNDING_TOLERANCE, "{released} left suspense, but {paid} was paid");
+    } else if step.is_any_op_today(&[
+        "reschedule",
+        "write_off",
+        "charge_off",
+        "waive",
+        "waive_debt",
+        "disburse",
+    ]) && before.view.overpaid.is_zero()
     {
         // Only a loan that accrues can gain: from proration, the settlement day, or rounding.
         let allowed = if before.view.standing.is_non_accrual {
             0
         } else {
             let accrued = proration_max(before);
-            ROUNDING
+            ROUNDING_TOLERANCE
                 + step.settlement_day_interest()
-                + if step.is_today(&["reschedule"]) { accrued } else { 0 }
+                + if step.is_any_op_today(&["reschedule"]) { accrued } else { 0 }
         };
         let is_exempt =
-            step.is_flat() && step.is_today(&["reschedule"]) && !before.view.standing.is_non_accrual;
+            step.is_flat() && step.is_any_op_today(&["reschedule"]) && !before.view.standing.is_non_accrual;
         require!(is_exempt || gain <= allowed, "income rose by {gain} without a payment");
     }
     Ok(())
@@ -355,7 +363,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
 
 fn only_repayment_cures(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_today(&["reschedule", "disburse", "waive", "waive_debt"])
+    if step.is_any_op_today(&["reschedule", "disburse", "waive", "waive_debt"])
         && after.outstanding.principal.is_positive()
         && before.outstanding.principal.is_positive()
     {
@@ -363,7 +371,7 @@ fn only_repayment_cures(step: &Transition<'_>) -> Check {
             after.standing.class >= before.standing.class && after.standing.stage >= before.standing.stage;
         require!(is_no_better, "{:?} became {:?}", before.standing, after.standing);
     }
-    if step.is_today(&["disburse"]) {
+    if step.is_any_op_today(&["disburse"]) {
         require!(!before.standing.is_non_accrual, "a non-accrual loan took a draw");
         let is_overdue = before.overdue.principal.is_positive();
         require!(
@@ -404,7 +412,7 @@ fn maturity_stays_within_product(step: &Transition<'_>) -> Check {
     let [before, after] = [step.before, step.after].map(|state| {
         state.view.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).max()
     });
-    if !step.is_today(&["reschedule"]) || !names_date || after <= before {
+    if !step.is_any_op_today(&["reschedule"]) || !names_date || after <= before {
         return Ok(());
     }
     let today = step.after.view.as_of;
@@ -421,7 +429,7 @@ fn maturity_stays_within_product(step: &Transition<'_>) -> Check {
 
 fn write_off_takes_what_is_owed(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_today(&["write_off"]) && before.given_up.is_none() {
+    if step.is_any_op_today(&["write_off"]) && before.given_up.is_none() {
         let (taken, owed) = (
             after.given_up.map(|loss| loss.parts.total()),
             (before.payoff + before.overpaid).min(before.outstanding.total()),

@@ -2,7 +2,7 @@
 
 use super::scenario::{Operation, Options, Setup};
 use super::steps::{Kind, Rng, Step, example, random_rate};
-use super::{CheckedLoan, STATES, numbered};
+use super::{CheckedLoan, STEPS_TO_EACH_STATE, seeded_steps};
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
 use fen_book::loan::row::RowKind;
@@ -11,9 +11,9 @@ use fen_book::loan::status::LoanStatus;
 /// The example products that have interest and several instalments.
 const EXAMPLES: [usize; 5] = [0, 1, 2, 4, 5];
 
-fn prepared(setup: &Setup, state: &[Kind]) -> CheckedLoan {
+fn loan_after_steps(setup: &Setup, state: &[Kind]) -> CheckedLoan {
     let mut loan = CheckedLoan::disburse(setup, Behaviour::NEWEST).ok().unwrap();
-    for step in numbered(state, 1) {
+    for step in seeded_steps(state, 1) {
         loan.step(&step);
     }
     loan
@@ -64,8 +64,10 @@ fn other_rate(loan: &CheckedLoan) -> String {
 
 #[test]
 fn changes_that_cancel_out_change_nothing() {
-    for (index, state) in EXAMPLES.into_iter().flat_map(|index| STATES.map(|state| (index, state))) {
-        let mut loan = prepared(&example(index), state);
+    for (index, state) in
+        EXAMPLES.into_iter().flat_map(|index| STEPS_TO_EACH_STATE.map(|state| (index, state)))
+    {
+        let mut loan = loan_after_steps(&example(index), state);
         let (before, view) = (amounts(&loan), loan.state.view.clone());
         let instalments = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment);
         let next = instalments().map(|row| row.due_on).find(|day| *day > view.as_of).unwrap();
@@ -95,8 +97,10 @@ fn changes_that_cancel_out_change_nothing() {
 
 #[test]
 fn split_payment_changes_at_most_rounding() {
-    for (index, state) in EXAMPLES.into_iter().flat_map(|index| STATES.map(|state| (index, state))) {
-        let [mut whole, mut split] = [(); 2].map(|()| prepared(&example(index), state));
+    for (index, state) in
+        EXAMPLES.into_iter().flat_map(|index| STEPS_TO_EACH_STATE.map(|state| (index, state)))
+    {
+        let [mut whole, mut split] = [(); 2].map(|()| loan_after_steps(&example(index), state));
         let amount = whole.state.view.payoff.get() / 3;
         repay(&mut whole, amount);
         repay(&mut split, amount / 7);
@@ -108,7 +112,8 @@ fn split_payment_changes_at_most_rounding() {
 #[test]
 fn advance_payment_and_rate_change_commute() {
     for index in [0, 1, 2, 4] {
-        let [mut paid_first, mut changed_first] = [(); 2].map(|()| prepared(&example(index), STATES[0]));
+        let [mut paid_first, mut changed_first] =
+            [(); 2].map(|()| loan_after_steps(&example(index), STEPS_TO_EACH_STATE[0]));
         let (rate, amount) = (other_rate(&paid_first), paid_first.state.view.payoff.get() / 2);
         repay(&mut paid_first, amount);
         for loan in [&mut paid_first, &mut changed_first] {
@@ -124,7 +129,7 @@ fn advance_payment_and_rate_change_commute() {
 
 #[test]
 fn waived_fee_is_not_part_of_the_annual_cost() {
-    let mut loan = prepared(&example(1), STATES[0]);
+    let mut loan = loan_after_steps(&example(1), STEPS_TO_EACH_STATE[0]);
     let (before, on) = (loan.state.view.payments_agreed.clone(), loan.scenario.today);
     for (op, is_unchanged) in [("charge", false), ("waive", true)] {
         let options = vec![("kind", "fee".to_owned())];

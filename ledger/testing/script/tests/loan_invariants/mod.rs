@@ -26,7 +26,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_json::loan_reply::LoanResponse;
 use fen_terms::{Percent, Rate};
 use invariants::{INVARIANTS, Transition, everything_is_recoverable};
-use pricing::{PRICING_INVARIANTS, preview_matches, quote_matches, repricing_arrives};
+use pricing::{PRICING_INVARIANTS, announced_rate_is_applied, preview_matches, quote_matches};
 use scenario::{LOAN, Observation, Operation, Scenario, Setup};
 use steps::{KINDS, Kind, Rng, Step, example, random_rate, random_sequence};
 
@@ -90,7 +90,7 @@ impl CheckedLoan {
         }
         self.record(
             "repricing",
-            repricing_arrives(&self.scenario.announced, start, &self.state, &self.scenario.product),
+            announced_rate_is_applied(&self.scenario.announced, start, &self.state, &self.scenario.product),
         );
     }
 
@@ -173,11 +173,11 @@ impl CheckedLoan {
 }
 
 /// The behaviour version at disbursement, and the one under which the steps run.
-type Versions = (Behaviour, Behaviour);
+type BehaviourVersions = (Behaviour, Behaviour);
 
-const NEWEST: Versions = (Behaviour::NEWEST, Behaviour::NEWEST);
+const NEWEST: BehaviourVersions = (Behaviour::NEWEST, Behaviour::NEWEST);
 
-fn run(setup: &Setup, steps: &[Step], (first, then): Versions) -> Vec<Violation> {
+fn run(setup: &Setup, steps: &[Step], (first, then): BehaviourVersions) -> Vec<Violation> {
     match CheckedLoan::disburse(setup, first) {
         Ok(mut loan) => {
             loan.scenario.book.behave(then);
@@ -192,7 +192,7 @@ fn run(setup: &Setup, steps: &[Step], (first, then): Versions) -> Vec<Violation>
 }
 
 /// Runs the steps. If an invariant fails, removes every step that the failure does not need and describes it.
-fn failure(setup: &Setup, steps: &[Step], versions: Versions) -> Option<String> {
+fn minimized_failure(setup: &Setup, steps: &[Step], versions: BehaviourVersions) -> Option<String> {
     let mut violation = run(setup, steps, versions).into_iter().next()?;
     let mut steps = steps.to_vec();
     for index in (0..steps.len()).rev() {
@@ -221,7 +221,11 @@ fn random_failure(seed: u64) -> Option<String> {
     let (setup, steps) = random_sequence(seed);
     // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
     let is_existing = seed.is_multiple_of(3) && CheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
-    failure(&setup, &steps, if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST })
+    minimized_failure(
+        &setup,
+        &steps,
+        if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST },
+    )
 }
 
 #[test]
@@ -258,14 +262,14 @@ fn invariants_hold_for_regression_seeds() {
 }
 
 /// The steps that lead to each state: current, paid ahead, overdue and non-accrual.
-const STATES: [&[Kind]; 4] = [
+const STEPS_TO_EACH_STATE: [&[Kind]; 4] = [
     &[Kind::Wait(31), Kind::RepayDue, Kind::Wait(9)],
     &[Kind::Wait(9), Kind::RepayAhead],
     &[Kind::Wait(45)],
     &[Kind::Wait(130)],
 ];
 
-fn numbered(kinds: &[Kind], seed: u64) -> Vec<Step> {
+fn seeded_steps(kinds: &[Kind], seed: u64) -> Vec<Step> {
     let rng = &mut Rng(seed);
     kinds.iter().map(|kind| Step::of(*kind, rng.next())).collect()
 }
@@ -275,12 +279,14 @@ fn invariants_hold_after_ordered_triples_from_each_state() {
     let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(787, |text| text.parse().unwrap());
     let count = KINDS.len();
     let mut failures = Vec::new();
-    for number in (0..STATES.len() * count.pow(3)).step_by(stride) {
+    for number in (0..STEPS_TO_EACH_STATE.len() * count.pow(3)).step_by(stride) {
         let triple = [0, 1, 2].map(|place| KINDS[number / count.pow(place) % count]);
-        let kinds = [STATES[number / count.pow(3)], &triple].concat();
-        let steps = numbered(&kinds, u64::try_from(number).unwrap());
-        failures
-            .extend(failure(&example(number), &steps, NEWEST).map(|text| format!("triple {number}: {text}")));
+        let kinds = [STEPS_TO_EACH_STATE[number / count.pow(3)], &triple].concat();
+        let steps = seeded_steps(&kinds, u64::try_from(number).unwrap());
+        failures.extend(
+            minimized_failure(&example(number), &steps, NEWEST)
+                .map(|text| format!("triple {number}: {text}")),
+        );
     }
     assert!(failures.is_empty(), "{} triples failed:\n{}", failures.len(), failures.join("\n"));
 }
@@ -321,9 +327,9 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
             let violations = run(&setup, steps, (Behaviour::FIFTH, Behaviour::FIFTH));
             violations.iter().any(|violation| violation.invariant == invariant)
         };
-        let steps = (0..20).map(|seed| numbered(kinds, seed)).find(detects);
+        let steps = (0..20).map(|seed| seeded_steps(kinds, seed)).find(detects);
         let steps = steps.unwrap_or_else(|| panic!("{invariant} does not detect that {defect}"));
-        assert_eq!(failure(&setup, &steps, NEWEST), None, "{defect}");
+        assert_eq!(minimized_failure(&setup, &steps, NEWEST), None, "{defect}");
     }
 }
 

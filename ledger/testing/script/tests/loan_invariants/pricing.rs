@@ -1,8 +1,8 @@
 //! Invariants of waivers, settlements, sale prices, amortised fees, repricing, quotes and previews.
 
-use super::advance::rates;
+use super::advance::rate_changes;
 use super::fees::{current_instalment_fee, future_instalment_fees};
-use super::invariants::{Check, Invariant, ROUNDING, Transition, income, is_paid_ahead};
+use super::invariants::{Check, Invariant, ROUNDING_TOLERANCE, Transition, income, is_paid_ahead};
 use super::scenario::Observation;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
@@ -32,11 +32,11 @@ fn amount(step: &Transition<'_>) -> i128 {
 
 fn payoff_amount_settles(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_today(&["prepay"]) && amount(step) == before.payoff.get() && before.overpaid.is_zero() {
+    if step.is_any_op_today(&["prepay"]) && amount(step) == before.payoff.get() && before.overpaid.is_zero() {
         let is_closed = after.outstanding.total().is_zero() && after.overpaid.is_zero();
         require!(is_closed, "the payoff amount left {:?}, overpaid {:?}", after.outstanding, after.overpaid);
     }
-    if step.is_today(&["repay", "prepay"]) && amount(step) <= before.payoff.get() {
+    if step.is_any_op_today(&["repay", "prepay"]) && amount(step) <= before.payoff.get() {
         require!(
             after.overpaid <= before.overpaid,
             "less than the payoff amount overpaid {:?}",
@@ -48,13 +48,13 @@ fn payoff_amount_settles(step: &Transition<'_>) -> Check {
 
 fn waiver_lowers_the_debt_by_its_amount(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if step.is_today(&["waive_debt"]) {
+    if step.is_any_op_today(&["waive_debt"]) {
         require!(waived(after) - waived(before) == amount(step), "{} is waived in all", waived(after));
         // The payoff amount is never negative.
         // An advance payment may now cover more instalments, with their fees.
         let [was, is] = [before, after].map(|view| view.payoff - view.owed_today.fees - view.paid.fees);
         let lowered = (was - is).get();
-        let is_equal = (lowered - amount(step)).abs() <= ROUNDING + step.settlement_day_interest();
+        let is_equal = (lowered - amount(step)).abs() <= ROUNDING_TOLERANCE + step.settlement_day_interest();
         require!(is_equal || after.payoff.is_zero(), "the settlement amount fell by {lowered}");
     }
     Ok(())
@@ -62,7 +62,7 @@ fn waiver_lowers_the_debt_by_its_amount(step: &Transition<'_>) -> Check {
 
 fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
-    if !step.is_today(&["settle"]) {
+    if !step.is_any_op_today(&["settle"]) {
         return Ok(());
     }
     require!(
@@ -78,7 +78,7 @@ fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
         let paid = |view: &LoanView| (view.paid.interest + view.paid.penalties).get();
         let gain = income(step.after) - income(step.before);
         require!(
-            gain <= (paid(after) - paid(before)).max(0) + ROUNDING,
+            gain <= (paid(after) - paid(before)).max(0) + ROUNDING_TOLERANCE,
             "income rose by {gain} without a payment"
         );
     }
@@ -88,7 +88,8 @@ fn settlement_waives_the_rest(step: &Transition<'_>) -> Check {
 fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
     let (posted, gain) = (step.after.sale_result, step.after.pricing.sale_gain.unwrap_or_default());
     require!(posted == gain, "the gain is {gain:?}, but {posted:?} is posted");
-    let price = step.operation.and_then(|event| event.option("price")).filter(|_| step.is_today(&["sell"]));
+    let price =
+        step.operation.and_then(|event| event.option("price")).filter(|_| step.is_any_op_today(&["sell"]));
     if let Some(price) = price {
         let (owed, price) = (step.after.ledger[Role::Sold].get(), price.parse::<i128>().unwrap());
         require!(owed == price, "the buyer owes {owed}");
@@ -102,7 +103,10 @@ fn buyer_owes_the_price(step: &Transition<'_>) -> Check {
         {
             // Advance payments in the current period can only have lowered the payoff amount.
             let excess = gain.get() - (price - (before.payoff - current_instalment_fee(before)).get());
-            require!(excess <= ROUNDING + step.settlement_day_interest(), "the gain is {excess} too high");
+            require!(
+                excess <= ROUNDING_TOLERANCE + step.settlement_day_interest(),
+                "the gain is {excess} too high"
+            );
         }
     }
     Ok(())
@@ -126,15 +130,15 @@ fn fee_is_earned_once(step: &Transition<'_>) -> Check {
         let charged = charged - future_instalment_fees(view).sum::<Money>();
         require!(unearned - ledger[Role::FeeIncome] == charged, "{charged:?} was charged: {ledger:?}");
     }
-    if step.is_today(&["reschedule", "write_off"])
+    if step.is_any_op_today(&["reschedule", "write_off"])
         && view.outstanding.principal == step.before.view.outstanding.principal
     {
         require!(unearned >= before, "{before:?} of fees fell to {unearned:?} without time or payment");
     }
-    if step.is_today(&["write_off"]) && step.before.view.given_up.is_none() {
+    if step.is_any_op_today(&["write_off"]) && step.before.view.given_up.is_none() {
         let earned = step.before.ledger[Role::FeeIncome] - ledger[Role::FeeIncome];
         require!(
-            earned.get() <= ROUNDING || is_paid_ahead(&step.before.view),
+            earned.get() <= ROUNDING_TOLERANCE || is_paid_ahead(&step.before.view),
             "a write-off earned {earned:?} of fees"
         );
     }
@@ -177,7 +181,7 @@ fn hundredths(percent: Percent) -> i128 {
 }
 
 /// Checks that the day-ends since `start` gave an open loan the announced rate, unless staff set one since.
-pub(crate) fn repricing_arrives(
+pub(crate) fn announced_rate_is_applied(
     announced: &[Repricing],
     start: Day,
     state: &Observation,
@@ -187,7 +191,7 @@ pub(crate) fn repricing_arrives(
     let is_open = state.view.state == LoanState::Active && state.view.outstanding.principal.is_positive();
     let Some(change) = announced.last().filter(is_closed_now).filter(|_| is_open) else { return Ok(()) };
     // The scenario's own events have small ids.
-    let agreed = rates(state).into_iter().rfind(|(event, _)| u32::try_from(event.id).is_ok());
+    let agreed = rate_changes(state).into_iter().rfind(|(event, _)| u32::try_from(event.id).is_ok());
     if agreed.is_some_and(|(event, _)| event.effective_on >= change.from) {
         return Ok(());
     }

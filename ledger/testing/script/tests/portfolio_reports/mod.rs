@@ -9,7 +9,7 @@ mod naive;
 use bank::{Bank, query};
 use fen_book::home::{SLOTS, Side, Slots};
 use fen_terms::Day;
-use naive::{Known, Snapshot, Sums, add, add_month, capture};
+use naive::{ExpectedLoan, Snapshot, Sums, add, add_month, capture};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ struct History {
     today: Day,
     /// One book, followed after the split by its two halves.
     banks: Vec<Bank>,
-    known: BTreeMap<u128, Known>,
+    known: BTreeMap<u128, ExpectedLoan>,
     repayments: Vec<(u64, u64)>,
     applied: BTreeSet<String>,
 }
@@ -89,8 +89,12 @@ impl History {
             self.send(&json!({"op": "create_transfers", "events": [{"id": id, "debit_account_id": loan,
                 "credit_account_id": SPENDING_CONTRA_ACCOUNT, "amount": spent, "ledger": 156, "code": 1}]}));
         }
-        let known =
-            Known { drawn_on: self.today, sold_on: None, officer: String::new(), branch: String::new() };
+        let known = ExpectedLoan {
+            drawn_on: self.today,
+            sold_on: None,
+            officer: String::new(),
+            branch: String::new(),
+        };
         self.known.insert(loan.into(), known);
     }
 
@@ -101,7 +105,7 @@ impl History {
         (known.officer, known.branch) = (officer, branch);
     }
 
-    fn act(&mut self) {
+    fn send_random_event(&mut self) {
         let (loan, id) = (1 + self.below(u64::try_from(self.known.len()).unwrap()), self.new_id());
         let book = &self.banks[0].book;
         let payoff = book.loans().view(loan.into(), book.accounts()).map_or(0, |view| view.payoff.get());
@@ -168,7 +172,7 @@ impl History {
 }
 
 /// Returns the figures of all three reports, with the keys of [`add_month`].
-fn reported(shards: &[Bank], by: &str) -> Sums {
+fn reported_sums(shards: &[Bank], by: &str) -> Sums {
     let mut sums = Sums::new();
     let reports = [
         (
@@ -248,7 +252,7 @@ fn run_history(seed: u64) -> BTreeSet<String> {
         for _ in 0..3 {
             history.lend();
             for _ in 0..3 + month {
-                history.act();
+                history.send_random_event();
             }
             let days = i64::try_from(history.below(9)).unwrap();
             history.close(history.today.plus_days(days).unwrap());
@@ -260,7 +264,7 @@ fn run_history(seed: u64) -> BTreeSet<String> {
         add_month(&mut to_date, by, (&previous, &now), ("now", (first, yesterday)));
         for shards in history.layouts() {
             assert_same(
-                &reported(shards, by),
+                &reported_sums(shards, by),
                 &to_date,
                 &format!("seed {seed}, {first}, {} shards", shards.len()),
             );
@@ -283,7 +287,7 @@ fn run_history(seed: u64) -> BTreeSet<String> {
     }
     for (by, sums) in &expected {
         for shards in history.layouts() {
-            let mut closed = reported(shards, by);
+            let mut closed = reported_sums(shards, by);
             closed.retain(|key, _| !key.contains(" now "));
             assert_same(&closed, sums, &format!("seed {seed}, by {by}, {} shards", shards.len()));
         }

@@ -21,7 +21,7 @@ pub(super) fn add(sums: &mut Sums, key: String, amount: i128) {
 
 /// A loan at the end of a month.
 #[derive(Clone, Default, Debug)]
-pub(super) struct Captured {
+pub(super) struct MonthEndLoan {
     pub(super) product: u128,
     pub(super) officer: String,
     pub(super) branch: String,
@@ -41,7 +41,7 @@ pub(super) struct Captured {
     left_on: Option<Day>,
 }
 
-impl Captured {
+impl MonthEndLoan {
     pub(super) fn is_open(&self) -> bool {
         !["", "repaid", "written_off", "sold"].contains(&self.state)
     }
@@ -65,7 +65,7 @@ fn bucket(days: u32) -> &'static str {
     limits.into_iter().find(|(last, _)| days <= *last).map_or("over 180", |(_, name)| name)
 }
 
-fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> Captured {
+fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> MonthEndLoan {
     let state = match view.state {
         _ if view.given_up.is_some() => "written_off",
         LoanState::Active => bucket(view.standing.days_past_due),
@@ -77,7 +77,7 @@ fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> Captur
     };
     let is_open = view.state == LoanState::Active;
     let first_due = view.rows.iter().filter(|row| row.kind != RowKind::Arrears);
-    Captured {
+    MonthEndLoan {
         product: view.product_id,
         state,
         days: view.standing.days_past_due,
@@ -92,12 +92,12 @@ fn of_view(view: &LoanView, first_drawn_on: Day, sold_on: Option<Day>) -> Captur
             first_due.map(|row| (row.due_on, (row.due.principal + row.due.interest).get())).collect(),
         ),
         left_on: view.given_up.map(|loss| loss.on).or(sold_on),
-        ..Captured::default()
+        ..MonthEndLoan::default()
     }
 }
 
-fn of_takings(loan: &TakingsSummary) -> Captured {
-    Captured {
+fn of_takings(loan: &TakingsSummary) -> MonthEndLoan {
+    MonthEndLoan {
         product: loan.product_id,
         state: if loan.owed.is_zero() { "repaid" } else { bucket(loan.days_past_due) },
         days: loan.days_past_due,
@@ -106,35 +106,35 @@ fn of_takings(loan: &TakingsSummary) -> Captured {
         vintage: loan.disbursed_on.to_string()[..7].to_owned(),
         drawn: loan.amount.get(),
         paid: loan.repaid.get(),
-        ..Captured::default()
+        ..MonthEndLoan::default()
     }
 }
 
 /// The expected state of a loan, derived from the commands that the test sent.
 #[derive(Clone)]
-pub(super) struct Known {
+pub(super) struct ExpectedLoan {
     pub(super) drawn_on: Day,
     pub(super) sold_on: Option<Day>,
     pub(super) officer: String,
     pub(super) branch: String,
 }
 
-pub(super) type Snapshot = BTreeMap<u128, Captured>;
+pub(super) type Snapshot = BTreeMap<u128, MonthEndLoan>;
 
-pub(super) fn capture(book: &Book, known: &BTreeMap<u128, Known>) -> Snapshot {
+pub(super) fn capture(book: &Book, known: &BTreeMap<u128, ExpectedLoan>) -> Snapshot {
     let takings: BTreeMap<u128, TakingsSummary> = book.takings_loans().map(|loan| (loan.id, loan)).collect();
-    let capture = |(id, known): (&u128, &Known)| {
+    let capture = |(id, known): (&u128, &ExpectedLoan)| {
         let loan = match book.loans().view(*id, book.accounts()) {
             Some(view) => of_view(&view, known.drawn_on, known.sold_on),
             None => of_takings(&takings[id]),
         };
-        (*id, Captured { officer: known.officer.clone(), branch: known.branch.clone(), ..loan })
+        (*id, MonthEndLoan { officer: known.officer.clone(), branch: known.branch.clone(), ..loan })
     };
     known.iter().map(capture).collect()
 }
 
-/// Returns what fell due from `first` to `last`.
-fn due(before: &Captured, now: &Captured, (first, last): (Day, Day)) -> i128 {
+/// Returns the amount that fell due from `first` to `last`.
+fn due(before: &MonthEndLoan, now: &MonthEndLoan, (first, last): (Day, Day)) -> i128 {
     let Some(instalments) = &now.instalments else {
         return (now.paid + now.overdue) - (before.paid + before.overdue);
     };

@@ -4,9 +4,9 @@
 //! shards' records are unchanged; the recovered shard has the real records up to the reported time; and the verifier finds
 //! both sides of every cross-shard transfer.
 
-use super::{ShardRecords, books_of, check_prefix, export};
+use super::{ShardRecords, check_prefix, export_disk, read_live_records};
 use crate::clients::BANK;
-use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, load};
+use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, import_directory};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::backup::{self, RecoveredShard, ShardRecovery};
@@ -30,13 +30,15 @@ impl TwoSiteRun {
     /// Moves a shard to three new nodes, whose loss affects no other group's quorum. Returns the nodes.
     async fn isolate_shard(&mut self, group: u32) -> Result<Vec<u64>, String> {
         let pause = wire::RebalanceRequest { action: wire::RebalanceAction::Pause.into() };
-        self.operate(0, async |gateway| Cluster::rebalance(gateway, Request::new(pause)).await.map(drop))
-            .await?;
+        self.retry_until_accepted(0, async |gateway| {
+            Cluster::rebalance(gateway, Request::new(pause)).await.map(drop)
+        })
+        .await?;
         let mut nodes = Vec::new();
         for _replica in 0..3 {
             self.settle_topology().await?;
             let node = self.start_new_node().await;
-            self.operate(0, async |gateway| {
+            self.retry_until_accepted(0, async |gateway| {
                 Cluster::add_node(gateway, Request::new(node.clone())).await.map(drop)
             })
             .await?;
@@ -48,7 +50,7 @@ impl TwoSiteRun {
                 .find(|old| !nodes.contains(old))
                 .ok_or("no replica is left to move")?;
             let request = wire::MoveReplicaRequest { group, from, to: node.id };
-            self.operate(0, async |gateway| {
+            self.retry_until_accepted(0, async |gateway| {
                 Cluster::move_replica(gateway, Request::new(request)).await.map(drop)
             })
             .await?;
@@ -68,8 +70,8 @@ impl TwoSiteRun {
     ) -> Result<RecoveredShard, String> {
         let (index, (group, until, empty_nodes)) = (index_of(node), request);
         let (data, archive) = (directory.join("node"), directory.join("archive"));
-        export(&self.sites[0].hosts[index].disk, &data).map_err(|error| error.to_string())?;
-        export(&self.archive, &archive).map_err(|error| error.to_string())?;
+        export_disk(&self.sites[0].hosts[index].disk, &data).map_err(|error| error.to_string())?;
+        export_disk(&self.archive, &archive).map_err(|error| error.to_string())?;
         let config = Config {
             data: data.clone(),
             archive: Some(ArchiveConfig::at(&archive)),
@@ -80,7 +82,7 @@ impl TwoSiteRun {
         let recovered =
             backup::recover_shard(&directory.join("backup"), &request).map_err(|error| error.to_string())?;
         let disk = MemoryDisk::new();
-        load(&data, &disk, Path::new("")).map_err(|error| error.to_string())?;
+        import_directory(&data, &disk, Path::new("")).map_err(|error| error.to_string())?;
         self.sites[0].hosts[index].disk = disk;
         Ok(recovered)
     }
@@ -102,7 +104,7 @@ impl TwoSiteRun {
         if self.rng.chance(500_000) {
             self.spend_a_deposit(group).await?;
         }
-        let real = books_of(&self.sites[0]).await;
+        let real = read_live_records(&self.sites[0]).await;
         let lost = &nodes[..2 + self.rng.index(2)];
         self.trace.fault("ShardLost", &format!("shard {group} with nodes {lost:?}"));
         for node in lost {
@@ -114,7 +116,7 @@ impl TwoSiteRun {
         for node in lost {
             let request = wire::ReplaceNodeRequest { lost: *node, node: Some(self.start_new_node().await) };
             replacements.extend(request.node.as_ref().map(|node| node.id));
-            self.operate(0, async |gateway| {
+            self.retry_until_accepted(0, async |gateway| {
                 Cluster::replace_node(gateway, Request::new(request.clone())).await.map(drop)
             })
             .await?;
@@ -124,7 +126,7 @@ impl TwoSiteRun {
         self.sites[0].stop(index_of(node), false).await;
         let (until, until_ms) = (self.sites[0].hosts[0].clock.now(), self.now_ms());
         self.supervise_for(Duration::from_secs(5)).await;
-        let mut healthy = books_of(&self.sites[0]).await;
+        let mut healthy = read_live_records(&self.sites[0]).await;
         healthy.remove(&group);
         let recovered = self.recover_on_node(directory, node, (group, until, &replacements))?;
         for transfer in &recovered.transfers {
@@ -139,7 +141,7 @@ impl TwoSiteRun {
         self.recovery_point_ms =
             until_ms.saturating_sub((until - recovered.complete_until) / 1_000_000 + CLOCK_TOLERANCE_MS);
         self.check_after_shard_recovery(clients).await?;
-        let books = books_of(&self.sites[1]).await;
+        let books = read_live_records(&self.sites[1]).await;
         check_prefix(&healthy, &books)?;
         let is_early =
             |record: &&fen_book::Transfer| record.timestamp.get() + SECOND_NS < recovered.complete_until;

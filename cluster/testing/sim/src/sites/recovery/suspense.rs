@@ -9,7 +9,7 @@ use fen_book::{AccountId, Amount, Code, Transfer, TransferId};
 use tonic::Request;
 
 /// More than the clients ever pay into an account.
-const AMOUNT: u128 = 1_000_000_000;
+const DEPOSIT_AMOUNT: u128 = 1_000_000_000;
 /// The first of two ids that no client uses.
 const FIRST_ID: u128 = 1 << 100;
 
@@ -29,14 +29,14 @@ impl TwoSiteRun {
                 id: TransferId::new(id),
                 debit_account_id,
                 credit_account_id,
-                amount: Amount::new(AMOUNT),
+                amount: Amount::new(DEPOSIT_AMOUNT),
                 ledger: CNY,
                 code: Code::new(1),
                 ..Transfer::default()
             };
             let kind = wire::RecordKind::Transfers.into();
             let batch = wire::PackedBatch { kind, records: records::pack_transfers(&[transfer]) };
-            self.operate(0, async |gateway| {
+            self.retry_until_accepted(0, async |gateway| {
                 Ledger::submit(gateway, Request::new(batch.clone())).await.map(drop)
             })
             .await?;

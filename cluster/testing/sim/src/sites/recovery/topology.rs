@@ -53,7 +53,7 @@ impl TwoSiteRun {
     }
 
     /// Repeats an idempotent request until the site accepts it.
-    pub(super) async fn operate(
+    pub(super) async fn retry_until_accepted(
         &mut self,
         site: usize,
         request: impl AsyncFn(&Gateway) -> Result<(), Status>,
@@ -102,19 +102,19 @@ impl TwoSiteRun {
                 self.sites[0].hosts[0].lost = Some("its disk is lost".to_owned());
                 self.update_client_endpoints();
                 let request = wire::ReplaceNodeRequest { lost: 1, node: Some(self.start_new_node().await) };
-                self.operate(0, async |gateway| {
+                self.retry_until_accepted(0, async |gateway| {
                     Cluster::replace_node(gateway, Request::new(request.clone())).await.map(drop)
                 })
                 .await
             }
             TopologyChange::Rebalance | TopologyChange::Replace => {
                 let node = self.start_new_node().await;
-                self.operate(0, async |gateway| {
+                self.retry_until_accepted(0, async |gateway| {
                     Cluster::add_node(gateway, Request::new(node.clone())).await.map(drop)
                 })
                 .await?;
                 let run = wire::RebalanceRequest { action: wire::RebalanceAction::Run.into() };
-                self.operate(0, async |gateway| {
+                self.retry_until_accepted(0, async |gateway| {
                     Cluster::rebalance(gateway, Request::new(run)).await.map(drop)
                 })
                 .await
@@ -136,7 +136,7 @@ impl TwoSiteRun {
         let (group, from) =
             (directory.next_shard(), directory.shards[self.rng.index(directory.shards.len())].group);
         let request = wire::AddShardRequest { group, nodes, from };
-        self.operate(0, async |gateway| {
+        self.retry_until_accepted(0, async |gateway| {
             Cluster::add_shard(gateway, Request::new(request.clone())).await.map(drop)
         })
         .await?;
