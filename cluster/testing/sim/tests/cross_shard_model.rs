@@ -294,7 +294,7 @@ impl Protocol {
                 (state.split, state.drivers[CHILD]) = (SplitPhase::TakenOver, Driver::default());
             }
             SplitPhase::TakenOver => {
-                (state.split, state.shards[self.parent].row) = (SplitPhase::Complete, None)
+                (state.split, state.shards[self.parent].row) = (SplitPhase::Complete, None);
             }
             SplitPhase::Complete | SplitPhase::Abandoned => {}
         }
