@@ -370,7 +370,7 @@ fn write_file(
             }
         }
         FileKind::CreditTransfer | FileKind::DirectDebit => {
-            write_pain_message(&mut out, kind, lines, numbers, on)?
+            write_pain_message(&mut out, kind, lines, numbers, on)?;
         }
     }
     let file = out.into_inner().map_err(io::IntoInnerError::into_error)?;
