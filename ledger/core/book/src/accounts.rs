@@ -22,7 +22,8 @@ pub struct LimitRecord {
     pub reserved: [u32; 3],
 }
 
-const AS_OPENED: [u32; 3] = [1, 0, 0];
+/// The value of [`LimitRecord::reserved`] while the limit is the one that the account was opened with.
+const OPENING_LIMIT_MARKER: [u32; 3] = [1, 0, 0];
 
 /// **Invariants.** Slots are dense and in timestamp order. An account has a limit record if and only if its
 /// flags include [`AccountFlags::HAS_LIMIT`].
@@ -162,17 +163,17 @@ impl Accounts {
     /// Records that an account's current limit is the one it was opened with.
     pub(crate) fn mark_opening_limit(&mut self, slot: AccountSlot) {
         if let Some(position) = self.limit_of.get(&slot) {
-            self.limits.get_mut(*position).reserved = AS_OPENED;
+            self.limits.get_mut(*position).reserved = OPENING_LIMIT_MARKER;
         }
     }
 
     /// Returns whether an account was definitely not opened with this non-zero limit: it never had a limit,
     /// or still has a different opening limit.
-    pub(crate) fn was_opened_without(&self, limit: Amount, slot: AccountSlot) -> bool {
+    pub(crate) fn was_not_opened_with_limit(&self, limit: Amount, slot: AccountSlot) -> bool {
         self.limit_of
             .get(&slot)
             .map(|position| self.limits.get(*position))
-            .is_none_or(|record| record.limit != limit && record.reserved == AS_OPENED)
+            .is_none_or(|record| record.limit != limit && record.reserved == OPENING_LIMIT_MARKER)
     }
 
     /// Opens an account. The id must not exist yet.

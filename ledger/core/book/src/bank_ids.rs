@@ -8,7 +8,7 @@
 
 use crate::quantity::{TIMESTAMP_MAX, Timestamp, TransferId};
 
-/// The upper half of the bank's reserved ids.
+/// 64 one bits: the upper half of the bank's reserved ids, and the mask for the lower half of an id.
 pub(crate) const ONES: u128 = 0xffff_ffff_ffff_ffff;
 
 /// The originator of a transfer or loan event.
@@ -23,7 +23,7 @@ pub(crate) enum Originator {
 impl Originator {
     /// Returns whether this originator is not allowed to use the id.
     #[inline]
-    pub(crate) fn is_denied(self, id: u128) -> bool {
+    pub(crate) fn may_not_use_id(self, id: u128) -> bool {
         self == Self::Client && is_bank_id(id)
     }
 }
@@ -45,7 +45,7 @@ pub(crate) struct HighestIds([u128; 2]);
 impl HighestIds {
     /// Returns whether `id` is greater than every recorded id of its kind.
     #[inline]
-    pub(crate) fn is_below(self, id: u128) -> bool {
+    pub(crate) fn are_all_below(self, id: u128) -> bool {
         id > self.0[usize::from(id >> 64 == ONES)]
     }
 
@@ -72,21 +72,23 @@ mod tests {
     fn id_above_the_highest_of_its_kind_is_new() {
         let mut highest = HighestIds::default();
         for id in [7, bank_id(Timestamp::new(5)).get()] {
-            assert!(highest.is_below(id));
+            assert!(highest.are_all_below(id));
             highest.record(id);
-            assert!(!highest.is_below(id) && !highest.is_below(id - 1) && highest.is_below(id + 1));
+            assert!(
+                !highest.are_all_below(id) && !highest.are_all_below(id - 1) && highest.are_all_below(id + 1)
+            );
         }
-        assert!(highest.is_below(8) && !highest.is_below(7));
+        assert!(highest.are_all_below(8) && !highest.are_all_below(7));
     }
 
     #[test]
     fn only_timestamp_ids_are_reserved() {
         for timestamp in [0, 1, TIMESTAMP_MAX.get()] {
-            assert!(Originator::Client.is_denied(bank_id(Timestamp::new(timestamp)).get()));
-            assert!(!Originator::Bank.is_denied(bank_id(Timestamp::new(timestamp)).get()));
+            assert!(Originator::Client.may_not_use_id(bank_id(Timestamp::new(timestamp)).get()));
+            assert!(!Originator::Bank.may_not_use_id(bank_id(Timestamp::new(timestamp)).get()));
         }
         for unreserved in [0, 1, u128::MAX, u128::MAX - 1, ONES, ONES << 63, ONES << 64 | 1 << 63] {
-            assert!(!Originator::Client.is_denied(unreserved), "{unreserved:x}");
+            assert!(!Originator::Client.may_not_use_id(unreserved), "{unreserved:x}");
         }
     }
 }

@@ -41,10 +41,11 @@ use sha2::{Digest, Sha256};
 /// The highest shard number. Shards are numbered from 1.
 pub const SHARD_NUMBER_MAX: u32 = 0xfff;
 
-const MARK: u64 = 0xff;
+/// The lowest byte of every clearing account's id.
+const CLEARING_ID_MARKER: u64 = 0xff;
 
 /// The bits of a step id that come from the hash rather than from the transfer's id.
-const HASH_BITS: u128 = (1 << 80) - 1;
+const STEP_ID_HASH_MASK: u128 = (1 << 80) - 1;
 
 /// An id that no transfer can ever have: the bank's ids contain a timestamp, which is never zero.
 pub const NO_TRANSFER: TransferId = TransferId::new(ONES << 64);
@@ -56,14 +57,15 @@ pub fn clearing_account(source: u32, target: u32, ledger: LedgerCode) -> Option<
     if ledger.is_zero() || source == target || !shards.contains(&source) || !shards.contains(&target) {
         return None;
     }
-    let lower = u64::from(ledger.get()) << 32 | u64::from(source) << 20 | u64::from(target) << 8 | MARK;
+    let lower =
+        u64::from(ledger.get()) << 32 | u64::from(source) << 20 | u64::from(target) << 8 | CLEARING_ID_MARKER;
     Some(AccountId::new(ONES << 64 | u128::from(lower)))
 }
 
 /// Returns whether an account is a clearing account.
 pub fn is_clearing(account: AccountId) -> bool {
     let id = account.get();
-    if id >> 64 != ONES || id & u128::from(MARK) != u128::from(MARK) {
+    if id >> 64 != ONES || id & u128::from(CLEARING_ID_MARKER) != u128::from(CLEARING_ID_MARKER) {
         return false;
     }
     let part = |shift: u32| u32::try_from(id >> shift & 0xfff).unwrap_or(0);
@@ -106,12 +108,12 @@ pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
     let digest: [u8; 32] = hasher.finalize().into();
     let mut first = [0; 16];
     first.copy_from_slice(&digest[..16]);
-    let hash_bits = u128::from_le_bytes(first) & HASH_BITS;
-    TransferId::new(transfer.get() & !HASH_BITS & (u128::MAX >> 1) | hash_bits)
+    let hash_bits = u128::from_le_bytes(first) & STEP_ID_HASH_MASK;
+    TransferId::new(transfer.get() & !STEP_ID_HASH_MASK & (u128::MAX >> 1) | hash_bits)
 }
 
 /// Returns whether a transfer moves money out of clearing.
-pub(crate) fn is_leg(transfer: &Transfer) -> bool {
+pub(crate) fn debits_clearing_account(transfer: &Transfer) -> bool {
     is_clearing(transfer.debit_account_id)
 }
 

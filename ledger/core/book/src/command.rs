@@ -185,8 +185,8 @@ impl<'a> Command<'a> {
             Command::OpenAccounts(events) => events.len(),
             Command::SetLimits(events) => events.len(),
             Command::EndChains(events) => events.len(),
-            Command::Loans(body) => LoanCommand::counts(body).0,
-            Command::Agreements(body) => AgreementCommand::counts(body).0,
+            Command::Loans(body) => LoanCommand::event_and_timestamp_counts(body).0,
+            Command::Agreements(body) => AgreementCommand::event_and_timestamp_counts(body).0,
             Command::Batch(_) => 1,
             Command::Behave(_) | Command::Caller(_) | Command::Unreadable { .. } | Command::Pulse => 0,
         }
@@ -217,8 +217,8 @@ impl<'a> Command<'a> {
         match self {
             Command::OpenAccounts(events) => events.len().saturating_mul(2),
             Command::EndChains(events) => events.len().saturating_mul(EVENTS_MAX),
-            Command::Loans(body) => LoanCommand::counts(body).1,
-            Command::Agreements(body) => AgreementCommand::counts(body).1,
+            Command::Loans(body) => LoanCommand::event_and_timestamp_counts(body).1,
+            Command::Agreements(body) => AgreementCommand::event_and_timestamp_counts(body).1,
             Command::CreateAccounts(_)
             | Command::CreateTransfers(_)
             | Command::CreateTransfersWithBalances(_)

@@ -131,7 +131,7 @@ impl Customer {
 impl Customer {
     /// Returns whether the customer's combined debt on accounts and loans in a currency may increase by this
     /// amount.
-    pub(crate) fn may_owe(
+    pub(crate) fn may_increase_debt(
         &self,
         (accounts, loans): (&Accounts, &Loans),
         account_at: &dyn Fn(AccountSlot) -> Account,
@@ -140,13 +140,13 @@ impl Customer {
         let Some(limit) = self.record.owed_max.filter(|_| self.record.ledger == ledger) else { return true };
         let owned = self.accounts.iter().map(|slot| account_at(*slot)).filter(|owned| owned.ledger == ledger);
         let overdrawn = owned.map(|owned| available_balance(&owned).min(0)).fold(0, i128::saturating_sub);
-        let lent = lent_to(account, ledger, (accounts, loans));
+        let lent = loan_debt_of(account, ledger, (accounts, loans));
         overdrawn.saturating_add(lent).saturating_add(increase) <= signed(limit)
     }
 }
 
 /// Returns a customer's debt on loans in a currency.
-pub(crate) fn lent_to(
+pub(crate) fn loan_debt_of(
     account: AccountId,
     ledger: LedgerCode,
     (accounts, loans): (&Accounts, &Loans),
@@ -160,6 +160,7 @@ pub(crate) fn lent_to(
 }
 
 impl Spending {
+    /// Returns the amounts spent on this day and in its calendar year.
     fn on(&self, today: Day) -> (u128, u128) {
         let is_day = self.day == Some(today);
         let is_year = self.day.is_some_and(|day| day.ymd().0 == today.ymd().0);
@@ -266,7 +267,7 @@ impl Customers {
 
     /// Returns whether the combined debt of the account's customer on accounts and loans may increase by this
     /// amount.
-    pub(crate) fn may_owe(
+    pub(crate) fn may_increase_debt(
         &self,
         (accounts, loans): (&Accounts, &Loans),
         account: AccountId,
@@ -274,7 +275,7 @@ impl Customers {
         increase: i128,
     ) -> bool {
         let Some(entry) = self.owner_of(account) else { return true };
-        entry.may_owe((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, increase))
+        entry.may_increase_debt((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, increase))
     }
 
     pub(crate) fn write(&self, writer: &mut Writer) {

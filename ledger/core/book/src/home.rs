@@ -199,7 +199,7 @@ mod tests {
     fn slot_hash_is_stable() {
         let slots: Vec<u16> =
             [1, 2, 3, u64::MAX - 1].map(|customer| Slot::of_customer(customer).number()).into();
-        assert_eq!(slots, FIXED);
+        assert_eq!(slots, EXPECTED_SLOTS);
     }
 
     #[test]
@@ -217,7 +217,7 @@ mod tests {
         );
     }
 
-    const FIXED: [u16; 4] = [1385, 3517, 485, 3490];
+    const EXPECTED_SLOTS: [u16; 4] = [1385, 3517, 485, 3490];
 
     #[test]
     fn bank_accounts_never_cause_cross_shard_transfers() {

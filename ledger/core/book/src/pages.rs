@@ -86,7 +86,7 @@ enum StoredPage<T, const PER_PAGE: usize> {
 }
 
 /// Only a [`TieredTable`] evicts records, and it borrows none of those.
-const IS_RESIDENT: &str = "a borrowed record is in memory";
+const RESIDENCY_INVARIANT: &str = "a borrowed record is in memory";
 
 /// The value of a record in a frozen page before a write changed it.
 struct SavedRecord<T> {
@@ -183,8 +183,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             StoredPage::Packed(page) => {
                 page.get(index_in_page, || self.has_unpacked.store(true, Ordering::Relaxed))
             }
-            StoredPage::Sparse(page) => page.get(index_in_page).expect(IS_RESIDENT),
-            StoredPage::Absent => unreachable!("{IS_RESIDENT}"),
+            StoredPage::Sparse(page) => page.get(index_in_page).expect(RESIDENCY_INVARIANT),
+            StoredPage::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
         }
     }
 
@@ -227,8 +227,8 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         match &mut self.pages[page] {
             StoredPage::Plain(page) => &mut page.0[index_in_page],
             StoredPage::Packed(page) => page.get_mut(index_in_page, || *self.has_unpacked.get_mut() = true),
-            StoredPage::Sparse(page) => page.get_mut(index_in_page).expect(IS_RESIDENT),
-            StoredPage::Absent => unreachable!("{IS_RESIDENT}"),
+            StoredPage::Sparse(page) => page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT),
+            StoredPage::Absent => unreachable!("{RESIDENCY_INVARIANT}"),
         }
     }
 

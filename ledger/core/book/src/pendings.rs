@@ -13,7 +13,7 @@ use crate::home::Slots;
 use crate::movement::AccountSide;
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
-use crate::recorded::RecordedSums;
+use crate::recorded::RecordedReservationTotals;
 use crate::slots::{SlotIndex, hash_of};
 use crate::transfer::{Transfer, TransferFlags};
 use std::collections::BTreeMap;
@@ -64,7 +64,7 @@ pub struct Pendings {
     by_account: BTreeMap<(AccountSlot, Timestamp), usize>,
     by_chain: BTreeMap<(Timestamp, Timestamp), usize>,
     /// The amounts reserved by transfers that have a journal record.
-    recorded: RecordedSums,
+    recorded: RecordedReservationTotals,
     /// The number of transfers without a record, and their highest ids since that number was last zero.
     unrecorded_len: usize,
     unrecorded_highest: HighestIds,
@@ -89,7 +89,7 @@ impl Pendings {
             by_chain: BTreeMap::new(),
             unrecorded_len: 0,
             unrecorded_highest: HighestIds::default(),
-            recorded: RecordedSums::default(),
+            recorded: RecordedReservationTotals::default(),
             owned_slots: None,
         };
         for position in (0..pendings.table.len()).rev() {
@@ -235,7 +235,7 @@ impl Pendings {
     }
 
     /// Returns the in-flight cross-shard payments of an account that has these balances.
-    pub(crate) fn unrecorded_of(
+    pub(crate) fn in_flight_payments_of(
         &self,
         slot: AccountSlot,
         balances: Balances,
@@ -248,7 +248,7 @@ impl Pendings {
     /// Returns the in-flight cross-shard payment with this id.
     #[inline]
     pub(crate) fn get_unrecorded(&self, id: TransferId) -> Option<&Pending> {
-        if self.unrecorded_len == 0 || self.unrecorded_highest.is_below(id.get()) {
+        if self.unrecorded_len == 0 || self.unrecorded_highest.are_all_below(id.get()) {
             return None;
         }
         self.get(id).filter(|pending| !pending.is_recorded())

@@ -15,7 +15,7 @@ use crate::slots::{SlotIndex, hash_of};
 
 /// The totals of one account.
 #[derive(Clone, Copy, Default)]
-struct AccountSum {
+struct AccountReservationTotals {
     account: AccountSlot,
     reservations: u32,
     debits: Amount,
@@ -24,9 +24,9 @@ struct AccountSum {
 
 /// The totals of recorded reservations by account. See the module documentation.
 #[derive(Default)]
-pub(crate) struct RecordedSums {
+pub(crate) struct RecordedReservationTotals {
     index: SlotIndex,
-    sums: Vec<AccountSum>,
+    sums: Vec<AccountReservationTotals>,
     free: Vec<u32>,
 }
 
@@ -40,7 +40,7 @@ fn hash(account: AccountSlot) -> u32 {
     hash_of(u128::from(account.get()))
 }
 
-impl AccountSum {
+impl AccountReservationTotals {
     fn side(&mut self, side: AccountSide) -> &mut Amount {
         match side {
             AccountSide::Debit => &mut self.debits,
@@ -49,7 +49,7 @@ impl AccountSum {
     }
 }
 
-impl RecordedSums {
+impl RecordedReservationTotals {
     fn find(&self, account: AccountSlot) -> Option<u32> {
         if self.index.is_empty() {
             return None;
@@ -66,9 +66,9 @@ impl RecordedSums {
     }
 
     fn insert_account(&mut self, account: AccountSlot) -> u32 {
-        let sum = AccountSum { account, ..AccountSum::default() };
+        let sum = AccountReservationTotals { account, ..AccountReservationTotals::default() };
         let position = self.free.pop().unwrap_or_else(|| {
-            self.sums.push(AccountSum::default());
+            self.sums.push(AccountReservationTotals::default());
             u32::try_from(self.sums.len().saturating_sub(1)).expect("a shard has fewer than 2^32 accounts")
         });
         self.sums[index_of(position)] = sum;
@@ -109,7 +109,7 @@ mod tests {
             ..Balances::default()
         };
         let now = balances(900, 900);
-        let mut sums = RecordedSums::default();
+        let mut sums = RecordedReservationTotals::default();
         for slot in 0..40 {
             sums.add(account(slot), AccountSide::Debit, Amount::new(5));
             sums.add(account(slot), AccountSide::Debit, Amount::new(2));

@@ -132,8 +132,8 @@ impl Book {
             return false;
         }
         let has_indexed = self.loans.register.index_old_events(horizon)
-            || self.decisions.index_old(horizon)
-            || self.receivables.index_old(horizon);
+            || self.decisions.move_old_ids_to_stored_index(horizon)
+            || self.receivables.move_old_ids_to_stored_index(horizon);
         if !has_indexed {
             self.retirement.sweeping_on = self.loans.business_date;
         }

@@ -13,13 +13,14 @@
 pub fn hash_of(id: u128) -> u32 {
     let low = u64::try_from(id & u128::from(u64::MAX)).unwrap_or(0);
     let high = u64::try_from(id >> 64).unwrap_or(0);
-    let first = fold(low ^ 0x9e37_79b9_7f4a_7c15, high ^ 0xd1b5_4a32_d192_ed03);
-    let second = fold(first ^ low, 0xa076_1d64_78bd_642f);
+    let first = folded_multiply(low ^ 0x9e37_79b9_7f4a_7c15, high ^ 0xd1b5_4a32_d192_ed03);
+    let second = folded_multiply(first ^ low, 0xa076_1d64_78bd_642f);
     u32::try_from(second >> 32).unwrap_or(0)
 }
 
 #[inline]
-fn fold(a: u64, b: u64) -> u64 {
+/// Returns the XOR of the two halves of the 128-bit product.
+fn folded_multiply(a: u64, b: u64) -> u64 {
     let product = u128::from(a).wrapping_mul(u128::from(b));
     let low = u64::try_from(product & u128::from(u64::MAX)).unwrap_or(0);
     let high = u64::try_from(product >> 64).unwrap_or(0);
@@ -66,7 +67,8 @@ impl SlotIndex {
     }
 
     #[inline]
-    fn home(&self, hash: u32) -> usize {
+    /// Returns the position at which probing for a hash starts.
+    fn home_position(&self, hash: u32) -> usize {
         usize::try_from(u64::from(hash) >> 32u32.saturating_sub(self.bits)).unwrap_or(0)
     }
 
@@ -78,13 +80,13 @@ impl SlotIndex {
     /// Reads the entry in a hash's home bucket, to prefetch its cache line for a lookup.
     #[inline]
     pub fn peek(&self, hash: u32) -> u64 {
-        self.entries[self.home(hash)]
+        self.entries[self.home_position(hash)]
     }
 
     /// Starts loading a hash's home bucket into the CPU cache.
     #[inline]
     pub(crate) fn prefetch(&self, hash: u32) {
-        crate::cpu_cache::prefetch(&self.entries[self.home(hash)]);
+        crate::cpu_cache::prefetch(&self.entries[self.home_position(hash)]);
     }
 
     /// Returns the first slot with this hash, without comparing ids.
@@ -97,7 +99,7 @@ impl SlotIndex {
     #[inline]
     pub fn find(&self, hash: u32, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
         let mask = self.mask();
-        let mut position = self.home(hash);
+        let mut position = self.home_position(hash);
         loop {
             let entry = self.entries[position];
             if entry == 0 {
@@ -117,7 +119,7 @@ impl SlotIndex {
     #[inline]
     pub fn insert(&mut self, hash: u32, slot: u32) {
         if self.len.saturating_mul(4) >= self.entries.len().saturating_mul(3) {
-            self.double();
+            self.double_capacity();
         }
         self.insert_entry(entry_of(hash, slot));
         self.len = self.len.saturating_add(1);
@@ -126,7 +128,7 @@ impl SlotIndex {
     #[inline]
     fn insert_entry(&mut self, entry: u64) {
         let mask = self.mask();
-        let mut position = self.home(hash_in(entry));
+        let mut position = self.home_position(hash_in(entry));
         while self.entries[position] != 0 {
             position = position.wrapping_add(1) & mask;
         }
@@ -134,7 +136,7 @@ impl SlotIndex {
     }
 
     #[cold]
-    fn double(&mut self) {
+    fn double_capacity(&mut self) {
         assert!(self.bits < 32, "an index holds at most three billion ids; add a shard");
         let old = core::mem::take(&mut self.entries);
         self.bits = self.bits.saturating_add(1);
@@ -175,14 +177,14 @@ impl SlotIndex {
     pub fn remove(&mut self, hash: u32, slot: u32) {
         let mask = self.mask();
         let target = entry_of(hash, slot);
-        let mut hole = self.home(hash);
+        let mut hole = self.home_position(hash);
         while self.entries[hole] != target {
             assert!(self.entries[hole] != 0, "the id to remove must be in the index");
             hole = hole.wrapping_add(1) & mask;
         }
         let mut next = hole.wrapping_add(1) & mask;
         while self.entries[next] != 0 {
-            let home = self.home(hash_in(self.entries[next]));
+            let home = self.home_position(hash_in(self.entries[next]));
             let distance_from_home = next.wrapping_sub(home) & mask;
             let distance_from_hole = next.wrapping_sub(hole) & mask;
             if distance_from_home >= distance_from_hole {

@@ -13,7 +13,7 @@ use crate::book::Book;
 use crate::callers::Callers;
 use crate::collections::{CollectionTables, Collections};
 use crate::decision::register::{DecisionTable, Decisions};
-use crate::deposit::register::{Deposits, Records, Steps};
+use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
 use crate::deposit::value_days::PackedTable;
 use crate::journal::{Chunk, OpeningBalance, PartPost};
 use crate::loan::loans::Loans;
@@ -217,8 +217,8 @@ pub struct Restore {
     decision_records: DecisionTable,
     collections: CollectionTables,
     receivables: ReceivableTables,
-    deposit_records: Records,
-    deposit_steps: Steps,
+    deposit_records: DepositTable,
+    deposit_steps: ClosingBalanceTable,
     value_days: PackedTable,
     behaviour: Behaviour,
     callers: Callers,

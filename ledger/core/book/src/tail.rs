@@ -28,7 +28,7 @@ impl ChunkIndex {
 
     #[inline]
     fn find<'a>(&self, chunk: &'a Chunk, id: TransferId) -> Option<&'a Transfer> {
-        if self.highest.is_below(id.get()) {
+        if self.highest.are_all_below(id.get()) {
             return None;
         }
         let record_at = |position| &chunk.records[slot_to_index(AccountSlot::new(position))];
@@ -121,7 +121,7 @@ impl Tail {
         if let Some(record) = self.index.find(&self.open, id) {
             return Some(record);
         }
-        if self.highest_in_full.is_below(id.get()) {
+        if self.highest_in_full.are_all_below(id.get()) {
             return None;
         }
         self.full.iter().rev().find_map(|(chunk, index)| index.find(chunk, id))
@@ -133,8 +133,8 @@ impl Tail {
     pub(crate) fn prefetch_index_entries(&self, id: TransferId) {
         let hash = hash_of(id.get());
         self.index.ids.prefetch(hash);
-        if !self.highest_in_full.is_below(id.get()) {
-            let searched = self.full.iter().filter(|(_, index)| !index.highest.is_below(id.get()));
+        if !self.highest_in_full.are_all_below(id.get()) {
+            let searched = self.full.iter().filter(|(_, index)| !index.highest.are_all_below(id.get()));
             searched.for_each(|(_, index)| index.ids.prefetch(hash));
         }
     }
@@ -226,6 +226,6 @@ impl Tail {
 }
 
 /// Builds the marker record for a permanently rejected id.
-pub(crate) fn burned(id: TransferId, timestamp: Timestamp) -> Transfer {
+pub(crate) fn burned_id_record(id: TransferId, timestamp: Timestamp) -> Transfer {
     Transfer { id, flags: TransferFlags::BURNED, timestamp, ..Transfer::default() }
 }

@@ -34,7 +34,7 @@ impl Writer {
         self.u128(rate.parts().cast_unsigned());
     }
 
-    fn sum(&mut self, money: Money) {
+    fn deposit_money(&mut self, money: Money) {
         self.u128(money.get());
     }
 
@@ -47,7 +47,7 @@ impl Writer {
 
     fn tiers(&mut self, tiers: &[Tier]) {
         self.list(tiers, |writer, tier| {
-            writer.sum(tier.above);
+            writer.deposit_money(tier.above);
             writer.annual_rate(tier.annual_rate);
         });
     }
@@ -74,7 +74,7 @@ impl Writer {
         self.change_rule(terms.change_rule);
         self.balance_rule(terms.balance);
         self.optional(terms.minimum, |writer, minimum| {
-            writer.sum(minimum.amount);
+            writer.deposit_money(minimum.amount);
             writer.minimum_by(minimum.by);
         });
         self.day_counting(terms.day_count);
@@ -84,10 +84,10 @@ impl Writer {
         self.optional(terms.posting.booked, Self::booked);
         self.rounding_unit((terms.rounding.mode, terms.rounding.to));
         self.rounded_each(terms.rounding.each);
-        self.optional(terms.whole_units, Self::sum);
+        self.optional(terms.whole_units, Self::deposit_money);
         self.optional(terms.overdraft, |writer, overdraft| {
             writer.annual_rate(overdraft.annual_rate);
-            writer.sum(overdraft.free);
+            writer.deposit_money(overdraft.free);
         });
         self.optional(terms.withholding, Self::withholding);
         self.optional(terms.term, |writer, term| match term {
@@ -105,7 +105,7 @@ impl Writer {
             writer.optional(early.annual_rate, Self::annual_rate);
             writer.annual_rate(early.less);
             writer.u16(early.days);
-            writer.optional(early.part, Self::sum);
+            writer.optional(early.part, Self::deposit_money);
         });
         self.optional(terms.after_maturity, |writer, after| {
             writer.annual_rate(after.annual_rate);
@@ -173,7 +173,7 @@ impl Reader<'_> {
         AnnualRate::from_parts(self.u128()?.cast_signed())
     }
 
-    fn sum(&mut self) -> Option<Money> {
+    fn deposit_money(&mut self) -> Option<Money> {
         Some(Money::new(self.u128()?))
     }
 
@@ -183,7 +183,9 @@ impl Reader<'_> {
     }
 
     fn tiers(&mut self) -> Option<Vec<Tier>> {
-        self.list(TIERS_MAX, |reader| Some(Tier { above: reader.sum()?, annual_rate: reader.annual_rate()? }))
+        self.list(TIERS_MAX, |reader| {
+            Some(Tier { above: reader.deposit_money()?, annual_rate: reader.annual_rate()? })
+        })
     }
 
     fn day_counting(&mut self) -> Option<Counting> {
@@ -211,13 +213,13 @@ impl Reader<'_> {
         if self.flag()? { self.day().map(Term::MaturesOn) } else { self.u16().map(Term::Months) }
     }
 
-    fn early(&mut self) -> Option<Early> {
+    fn early_withdrawal(&mut self) -> Option<Early> {
         Some(Early {
             way: self.early_way()?,
             annual_rate: self.optional(Self::annual_rate)?,
             less: self.annual_rate()?,
             days: self.u16()?,
-            part: self.optional(Self::sum)?,
+            part: self.optional(Self::deposit_money)?,
         })
     }
 
@@ -229,8 +231,9 @@ impl Reader<'_> {
                 .list(TIERS_MAX, |reader| Some(RateChange { on: reader.day()?, tiers: reader.tiers()? }))?,
             change_rule: self.change_rule()?,
             balance: self.balance_rule()?,
-            minimum: self
-                .optional(|reader| Some(Minimum { amount: reader.sum()?, by: reader.minimum_by()? }))?,
+            minimum: self.optional(|reader| {
+                Some(Minimum { amount: reader.deposit_money()?, by: reader.minimum_by()? })
+            })?,
             day_count: self.day_counting()?,
             compounding: self.compounding()?,
             posting: self.posting()?,
@@ -238,13 +241,13 @@ impl Reader<'_> {
                 let (mode, to) = self.rounding_unit()?;
                 InterestRounding { mode, to, each: self.rounded_each()? }
             },
-            whole_units: self.optional(Self::sum)?,
+            whole_units: self.optional(Self::deposit_money)?,
             overdraft: self.optional(|reader| {
-                Some(Overdraft { annual_rate: reader.annual_rate()?, free: reader.sum()? })
+                Some(Overdraft { annual_rate: reader.annual_rate()?, free: reader.deposit_money()? })
             })?,
             withholding: self.optional(Self::withholding)?,
             term: self.optional(Self::term)?,
-            early: self.optional(Self::early)?,
+            early: self.optional(Self::early_withdrawal)?,
             after_maturity: self.optional(|reader| {
                 Some(AfterMaturity { annual_rate: reader.annual_rate()?, on: reader.matured_on()? })
             })?,

@@ -59,7 +59,7 @@ const SET_SWEEP: u8 = 11;
 const END_SWEEP: u8 = 12;
 const REACTIVATE: u8 = 13;
 /// A value date change that also corrects posted interest.
-const VALUE_AND_CORRECT: u8 = 14;
+const VALUE_TRANSFER_WITH_CORRECTION: u8 = 14;
 const RECEIVABLE: u8 = 30;
 const MICROFINANCE: u8 = 50;
 const COLLECTIONS: u8 = 60;
@@ -390,7 +390,7 @@ impl AgreementCommand {
 
     /// Returns the number of events in an encoded command and the number of timestamps that they need; zero
     /// for both if the bytes are not a command.
-    pub(crate) fn counts(body: &[u8]) -> (usize, usize) {
+    pub(crate) fn event_and_timestamp_counts(body: &[u8]) -> (usize, usize) {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
@@ -441,7 +441,7 @@ impl Writer {
                 self.u128(*consent);
             }
             AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                self.u8(correction.map_or(VALUE_TRANSFER, |_| VALUE_AND_CORRECT));
+                self.u8(correction.map_or(VALUE_TRANSFER, |_| VALUE_TRANSFER_WITH_CORRECTION));
                 self.u128(transfer_id.get());
                 self.day(*value_on);
                 if let Some(Correction { interest, tax }) = correction {
@@ -494,7 +494,7 @@ impl Reader<'_> {
                 value_on: self.day()?,
                 correction: None,
             },
-            VALUE_AND_CORRECT => AgreementAction::ValueTransfer {
+            VALUE_TRANSFER_WITH_CORRECTION => AgreementAction::ValueTransfer {
                 transfer_id: TransferId::new(self.u128()?),
                 value_on: self.day()?,
                 correction: Some(Correction {

@@ -29,14 +29,14 @@ impl Book {
         if !self.behaviour().supports_collections() {
             return AgreementStatus::CollectionsNeedAnUpgrade;
         }
-        self.record_month_end_of(order.loan_id);
+        self.record_month_end_before_change(order.loan_id);
         let (collections, book) = self.collections_mut();
         collections.apply(book, account_id, order)
     }
 
     /// Includes a loan in a month-end that is still being recorded. Must precede every change to a loan.
     #[inline]
-    pub(crate) fn record_month_end_of(&mut self, loan_id: LoanId) {
+    pub(crate) fn record_month_end_before_change(&mut self, loan_id: LoanId) {
         let (collections, book) = self.collections_mut();
         collections.record_before_change(book, loan_id);
     }
@@ -44,18 +44,21 @@ impl Book {
     /// Continues a month-end that an earlier chunk of day-end began. Returns whether it is complete.
     pub(crate) fn resume_month_end(&mut self, budget: &mut usize) -> bool {
         let (collections, book) = self.collections_mut();
-        collections.continue_pass(book, budget)
+        collections.continue_month_end_pass(book, budget)
     }
 
     /// Settles the promises and records the months that ended before `day`. Returns `false` if another chunk
     /// is needed. The next month has then begun, so that events between the chunks belong to it.
     pub(crate) fn close_collections_before(&mut self, day: Day, now: Timestamp, budget: &mut usize) -> bool {
         let (collections, book) = self.collections_mut();
-        if !book.loans.behaviour.supports_collections() || collections.close_before(book, (day, now), budget)
+        if !book.loans.behaviour.supports_collections()
+            || collections.close_periods_before(book, (day, now), budget)
         {
             return true;
         }
-        if let Some(first) = self.collections.recording().filter(|first| *first > self.loans.today()) {
+        if let Some(first) =
+            self.collections.pending_month_end_as_of().filter(|first| *first > self.loans.today())
+        {
             self.loans.business_date = Some(first);
             self.begin_day(first, now);
         }

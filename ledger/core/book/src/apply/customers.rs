@@ -3,7 +3,7 @@
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
-use crate::customer::{Customer, CustomerRecord, CustomerState, lent_to};
+use crate::customer::{Customer, CustomerRecord, CustomerState, loan_debt_of};
 use crate::home::{Home, home};
 use crate::loan::register::customer;
 use crate::quantity::{AccountId, AccountSlot};
@@ -60,7 +60,7 @@ impl Book {
             if deposit.is_some_and(|index| self.deposits.record(index).is_open()) {
                 return Some(Status::CustomerHasADeposit);
             }
-            let lent = lent_to(account_id, account.ledger, (&self.accounts, &self.loans));
+            let lent = loan_debt_of(account_id, account.ledger, (&self.accounts, &self.loans));
             if lent != 0
                 || self.microfinance.is_owed_by(slot)
                 || self.loans.register.has_unsettled(customer(account_id))

@@ -8,7 +8,7 @@ use crate::bank_ids::Originator;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::decision::order::CreditDecision;
-use crate::decision::register::fits_sandbox;
+use crate::decision::register::is_within_sandbox_limits;
 use crate::outcome::Outcome;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
@@ -89,7 +89,7 @@ impl Book {
         if !self.decisions.has_capacity(decision) {
             return Err(Status::TooManyModels);
         }
-        if !fits_sandbox(self.decisions.model(decision), decision, day) {
+        if !is_within_sandbox_limits(self.decisions.model(decision), decision, day) {
             return Err(Status::ExceedsSandbox);
         }
         Ok(())

@@ -43,7 +43,7 @@ impl Book {
         if !can_have_limit(account) {
             return Err(SetLimitStatus::LimitNeedsALimitingFlag);
         }
-        if overdrawn(account) > event.limit {
+        if overdrawn_amount(account) > event.limit {
             return Err(SetLimitStatus::BalanceExceedsLimit);
         }
         Ok(slot)
@@ -51,7 +51,7 @@ impl Book {
 }
 
 /// Returns the amount by which the account exceeds the bound set by its balance flag.
-fn overdrawn(account: &Account) -> Amount {
+fn overdrawn_amount(account: &Account) -> Amount {
     let excess = |pending: Amount, posted: Amount, bound: Amount| {
         Amount::new(pending.get().saturating_add(posted.get())).saturating_sub(bound)
     };

@@ -4,10 +4,10 @@ use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::performance::{Holding, LoanPerformance};
+use crate::loan::performance::{LoanPerformance, PortfolioStatus};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
-use crate::microfinance::register::{LoanKey, Microfinance};
+use crate::microfinance::register::{Microfinance, TakingsLoanKey};
 use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
@@ -16,7 +16,7 @@ use fen_terms::Day;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum LoanRef {
     Scheduled(LoanSlot),
-    Takings(LoanKey),
+    Takings(TakingsLoanKey),
 }
 
 /// The properties by which a list selects and orders an open loan.
@@ -37,7 +37,7 @@ pub(crate) struct AllLoans<'a> {
 }
 
 impl AllLoans<'_> {
-    fn serves(self, key: LoanKey) -> bool {
+    fn serves(self, key: TakingsLoanKey) -> bool {
         self.accounts.serves(self.accounts.read(key.0).id)
     }
 
@@ -48,7 +48,7 @@ impl AllLoans<'_> {
     }
 
     /// Returns the takings loans that this book serves.
-    pub(super) fn takings(self) -> impl Iterator<Item = LoanKey> {
+    pub(super) fn takings(self) -> impl Iterator<Item = TakingsLoanKey> {
         self.microfinance.by_id.values().copied().filter(move |key| self.serves(*key))
     }
 
@@ -121,11 +121,12 @@ impl AllLoans<'_> {
 /// due.
 pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerformance {
     let holding = match loan.repaid_at_write_off {
-        Some(_) => Holding::WrittenOff,
-        None if loan.owed().is_positive() => Holding::Open,
-        None => Holding::Repaid,
+        Some(_) => PortfolioStatus::WrittenOff,
+        None if loan.owed().is_positive() => PortfolioStatus::Open,
+        None => PortfolioStatus::Repaid,
     };
-    let (overdue, days) = if holding == Holding::Open { loan.arrears(as_of) } else { (Money::ZERO, 0) };
+    let (overdue, days) =
+        if holding == PortfolioStatus::Open { loan.arrears(as_of) } else { (Money::ZERO, 0) };
     LoanPerformance {
         holding,
         first_drawn_on: Some(loan.disbursed_on),

@@ -6,7 +6,7 @@
 
 use super::lending::{AllLoans, takings_performance};
 use crate::loan::money::Money;
-use crate::loan::performance::{Holding, LoanPerformance};
+use crate::loan::performance::{LoanPerformance, PortfolioStatus};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::microfinance::takings::TakingsLoan;
@@ -23,8 +23,8 @@ pub const ROLL_STATES: [&str; 9] =
     ["current", "1-30", "31-60", "61-90", "91-180", "over 180", "repaid", "written_off", "sold"];
 
 // Indexes in `ROLL_STATES`.
-const OVER_30: u16 = 2;
-const OVER_90: u16 = 4;
+const STATE_OVER_30_DAYS: u16 = 2;
+const STATE_OVER_90_DAYS: u16 = 4;
 const REPAID: u16 = 6;
 const WRITTEN_OFF: u16 = 7;
 const SOLD: u16 = 8;
@@ -119,32 +119,32 @@ const _: () = assert!(size_of::<CaseRecord>() == 48);
 
 impl CaseRecord {
     /// Returns whether the loan had left the portfolio by the last month-end.
-    fn has_left(&self) -> bool {
+    fn has_left_portfolio(&self) -> bool {
         self.month != 0 && self.state >= REPAID
     }
 
     /// Returns whether only a new loan event can make the loan count again. After a reassignment, its share of
     /// its vintage still has to move.
     pub(super) fn has_ended(&self) -> bool {
-        self.has_left() && self.team == self.reported_team
+        self.has_left_portfolio() && self.team == self.reported_team
     }
 
-    fn lost(&self) -> i128 {
+    fn written_off_principal(&self) -> i128 {
         if self.state == WRITTEN_OFF { self.principal.into() } else { 0 }
     }
 
-    fn with_figures(&self, loan: &LoanPerformance, month: &Month) -> Self {
+    fn with_month_end_state(&self, loan: &LoanPerformance, month: &Month) -> Self {
         let stored = |money: Money| u64::try_from(money.or_zero().get()).unwrap_or(u64::MAX);
         let state = match (loan.holding, loan.days_past_due(month.as_of)) {
-            (Holding::Open, 0) => 0,
-            (Holding::Open, 1..=30) => 1,
-            (Holding::Open, 31..=60) => OVER_30,
-            (Holding::Open, 61..=90) => 3,
-            (Holding::Open, 91..=180) => OVER_90,
-            (Holding::Open, _) => 5,
-            (Holding::Repaid, _) => REPAID,
-            (Holding::WrittenOff, _) => WRITTEN_OFF,
-            (Holding::Sold, _) => SOLD,
+            (PortfolioStatus::Open, 0) => 0,
+            (PortfolioStatus::Open, 1..=30) => 1,
+            (PortfolioStatus::Open, 31..=60) => STATE_OVER_30_DAYS,
+            (PortfolioStatus::Open, 61..=90) => 3,
+            (PortfolioStatus::Open, 91..=180) => STATE_OVER_90_DAYS,
+            (PortfolioStatus::Open, _) => 5,
+            (PortfolioStatus::Repaid, _) => REPAID,
+            (PortfolioStatus::WrittenOff, _) => WRITTEN_OFF,
+            (PortfolioStatus::Sold, _) => SOLD,
         };
         Self {
             principal: stored(loan.principal),
@@ -178,12 +178,12 @@ pub(super) struct Month {
 }
 
 /// Adds to the totals of one product.
-struct Contribution<'a> {
+struct ProductTallyWriter<'a> {
     tallies: &'a mut Tallies,
     product: ProductId,
 }
 
-impl Contribution<'_> {
+impl ProductTallyWriter<'_> {
     fn add(&mut self, team: u16, (measure, detail): (Measure, i32), loans: i64, amount: i128) {
         if loans != 0 || amount != 0 {
             self.tallies
@@ -198,8 +198,8 @@ impl Contribution<'_> {
             (Measure::Outstanding, i32::from(now.state), true),
             (Measure::Restructured, 0, is_restructured),
             (Measure::VintageOutstanding, now.vintage, true),
-            (Measure::VintageOver30, now.vintage, now.state >= OVER_30),
-            (Measure::VintageOver90, now.vintage, now.state >= OVER_90),
+            (Measure::VintageOver30, now.vintage, now.state >= STATE_OVER_30_DAYS),
+            (Measure::VintageOver90, now.vintage, now.state >= STATE_OVER_90_DAYS),
         ];
         for (measure, detail, applies) in measures {
             if applies {
@@ -211,16 +211,21 @@ impl Contribution<'_> {
     fn flows(&mut self, before: &CaseRecord, now: &CaseRecord, loan: &LoanPerformance) {
         let change = |now: u64, before: u64| i128::from(now).saturating_sub(before.into());
         self.add(now.team, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
-        self.add(now.team, (Measure::WrittenOff, 0), 0, now.lost().saturating_sub(before.lost()));
+        self.add(
+            now.team,
+            (Measure::WrittenOff, 0),
+            0,
+            now.written_off_principal().saturating_sub(before.written_off_principal()),
+        );
         if before.state <= REPAID || now.state <= REPAID {
             self.add(now.team, (Measure::Collected, 0), 0, change(now.collected, before.collected));
         }
         // A loan that is repaid early has nothing to collect later, so its remaining instalments count now.
         let was_undrawn = before.drawn == 0;
-        if was_undrawn || !before.has_left() || !now.has_left() {
+        if was_undrawn || !before.has_left_portfolio() || !now.has_left_portfolio() {
             self.add(now.team, (Measure::Due, 0), 0, (loan.due + loan.due_later).get());
         }
-        if before.month != 0 && !before.has_left() {
+        if before.month != 0 && !before.has_left_portfolio() {
             let detail = i32::from(before.state).saturating_mul(16).saturating_add(now.state.into());
             self.add(now.team, (Measure::Roll, detail), 1, before.principal.into());
         }
@@ -228,7 +233,9 @@ impl Contribution<'_> {
 
     /// Replaces the loan's share of its vintage, which moves with it to another team.
     fn vintage(&mut self, before: &CaseRecord, now: &CaseRecord) {
-        let share = |record: &CaseRecord| (record.reported_team, record.vintage, record.drawn, record.lost());
+        let share = |record: &CaseRecord| {
+            (record.reported_team, record.vintage, record.drawn, record.written_off_principal())
+        };
         if share(before) == share(now) {
             return;
         }
@@ -261,7 +268,7 @@ impl Month {
         let has_baseline = before.month != 0
             || loan.first_drawn_on.is_none_or(|day| day >= self.first)
             || self.began_at.is_some_and(|began_at| loans.opened_at(slot) > began_at);
-        let contribution = Contribution { tallies, product: loans.register.agreement(slot).product_id };
+        let contribution = ProductTallyWriter { tallies, product: loans.register.agreement(slot).product_id };
         Some(self.add(contribution, &loan, before, has_baseline))
     }
 
@@ -276,23 +283,23 @@ impl Month {
     ) -> TakingsRecord {
         let mut performance = takings_performance(loan, self.as_of);
         let mut billed = performance.collected + performance.overdue;
-        if performance.holding == Holding::WrittenOff {
+        if performance.holding == PortfolioStatus::WrittenOff {
             billed = billed.max(before.billed);
         }
         performance.due = billed - before.billed;
-        let contribution = Contribution { tallies, product: loan.product_id };
+        let contribution = ProductTallyWriter { tallies, product: loan.product_id };
         TakingsRecord { case: self.add(contribution, &performance, &before.case, true), billed }
     }
 
     fn add(
         &self,
-        mut contribution: Contribution<'_>,
+        mut contribution: ProductTallyWriter<'_>,
         loan: &LoanPerformance,
         before: &CaseRecord,
         has_baseline: bool,
     ) -> CaseRecord {
-        let now = before.with_figures(loan, self);
-        if !now.has_left() {
+        let now = before.with_month_end_state(loan, self);
+        if !now.has_left_portfolio() {
             contribution.balances(&now, loan.is_restructured);
         }
         if has_baseline {

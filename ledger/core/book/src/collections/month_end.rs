@@ -8,7 +8,7 @@ use super::lending::{AllLoans, LoanRef};
 use super::measures::{CaseRecord, LoanTally, Month, Tallies, month_number, month_start};
 use super::register::{Collections, MonthEndPass, PromiseState, TotalRecord};
 use crate::loan::order::LoanId;
-use crate::loan::performance::Holding;
+use crate::loan::performance::PortfolioStatus;
 use crate::loan::register::LoanSlot;
 use crate::quantity::Timestamp;
 use fen_terms::Day;
@@ -36,7 +36,7 @@ impl MonthEndPass {
 
 impl Collections {
     /// Returns the day after the month-end that is being recorded, if there is one.
-    pub(crate) fn recording(&self) -> Option<Day> {
+    pub(crate) fn pending_month_end_as_of(&self) -> Option<Day> {
         self.pass.as_ref().map(|pass| pass.month.as_of)
     }
 
@@ -47,11 +47,11 @@ impl Collections {
         if self.pass.is_some()
             && let Some(slot) = book.loans.register.slot_of(loan_id)
         {
-            self.include(book, slot);
+            self.record_loan_month_end(book, slot);
         }
     }
 
-    fn include(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
+    fn record_loan_month_end(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
         let before = self.record(LoanRef::Scheduled(slot));
         let Some(now) = self.pass.as_mut().and_then(|pass| pass.measure(book, slot, &before)) else { return };
         self.store(LoanRef::Scheduled(slot), now);
@@ -68,7 +68,7 @@ impl Collections {
 
     /// Settles the promises and records the months that ended before `day`, at the time `now`. Every loan must
     /// have been rolled forward to `day`. Returns `false` if the budget of loans ran out first.
-    pub(crate) fn close_before(
+    pub(crate) fn close_periods_before(
         &mut self,
         book: AllLoans<'_>,
         (day, now): (Day, Timestamp),
@@ -80,7 +80,7 @@ impl Collections {
         }
         self.settle_promises(book, day);
         loop {
-            if !self.continue_pass(book, budget) {
+            if !self.continue_month_end_pass(book, budget) {
                 return false;
             }
             let Some(as_of) = self.next_month.filter(|next| *next <= day) else { return true };
@@ -105,7 +105,7 @@ impl Collections {
     }
 
     /// Continues the month-end that is being recorded, if any. Returns `false` if the budget ran out first.
-    pub(crate) fn continue_pass(&mut self, book: AllLoans<'_>, budget: &mut usize) -> bool {
+    pub(crate) fn continue_month_end_pass(&mut self, book: AllLoans<'_>, budget: &mut usize) -> bool {
         let register = &book.loans.register;
         while let Some(pass) = &self.pass
             && let Some(slot) = self.next_to_measure(book.loans, pass.next_slot, pass.month.began_at)
@@ -115,7 +115,7 @@ impl Collections {
             let Some(remaining) = budget.checked_sub(1) else { return false };
             (*budget, pass.next_slot) = (remaining, slot.saturating_add(1));
             if !register.has_moved_away(slot) {
-                self.include(book, slot);
+                self.record_loan_month_end(book, slot);
             }
         }
         let Some(pass) = self.pass.take() else { return true };
@@ -150,7 +150,7 @@ impl Collections {
             let promise = self.promises.get_mut(&loan_id).and_then(|promises| promises.last_mut());
             if let (Some(promise), Some(loan)) = (promise, loan) {
                 promise.count_payments(loan.paid);
-                let is_kept = promise.paid >= promise.amount || loan.holding == Holding::Repaid;
+                let is_kept = promise.paid >= promise.amount || loan.holding == PortfolioStatus::Repaid;
                 promise.state = if is_kept { PromiseState::Kept } else { PromiseState::Broken };
             }
             // No later month-end visits a loan that has already left the portfolio.

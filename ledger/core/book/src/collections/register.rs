@@ -10,7 +10,7 @@ use crate::codec::{Reader, Writer};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
-use crate::microfinance::register::LoanKey;
+use crate::microfinance::register::TakingsLoanKey;
 use crate::pages::{PageCopy, PagedTable, Tiered, TieredTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::retirement::first_hashed_page;
@@ -26,7 +26,7 @@ const PROMISES_MAX: usize = 12;
 const PROMISE_DAYS_MAX: i32 = 366;
 
 /// The first byte of the stored state. It is not zero, so that the state differs from page padding.
-const FORMAT: u8 = 1;
+const FORMAT_VERSION: u8 = 1;
 
 named! {
     /// The state of a promise to pay.
@@ -103,7 +103,7 @@ pub struct Collections {
     /// The case records, by loan slot. The table may be shorter than the loan register.
     pub(super) records: CaseTable,
     /// The case records of takings loans, by location.
-    pub(super) takings: BTreeMap<LoanKey, TakingsRecord>,
+    pub(super) takings: BTreeMap<TakingsLoanKey, TakingsRecord>,
     /// The totals of the recorded months, oldest first.
     pub(super) totals: TotalTable,
     /// The number of totals that were inherited in a shard split. The parent reports them.
@@ -325,7 +325,7 @@ impl Collections {
             return Vec::new();
         }
         let mut writer = Writer::default();
-        writer.u8(FORMAT);
+        writer.u8(FORMAT_VERSION);
         for count in [self.records.len(), self.totals.len(), self.inherited_totals] {
             writer.u64(u64::try_from(count).unwrap_or(u64::MAX));
         }
@@ -355,7 +355,7 @@ impl Collections {
         if reader.has_only_zeros() {
             return (records.restore_len(0) && totals.restore_len(0)).then(Self::default);
         }
-        reader.u8().filter(|format| *format == FORMAT)?;
+        reader.u8().filter(|format| *format == FORMAT_VERSION)?;
         let mut count = || usize::try_from(reader.u64()?).ok();
         let (record_count, total_count, inherited_totals) = (count()?, count()?, count()?);
         let teams = reader.list(usize::from(u16::MAX), |reader| {
@@ -409,14 +409,14 @@ fn read_promise(reader: &mut Reader<'_>) -> Option<Promise> {
     Some(Promise { id, made_on, due_on, amount, paid, state, paid_before })
 }
 
-fn write_takings(writer: &mut Writer, ((account, index), record): (&LoanKey, &TakingsRecord)) {
+fn write_takings(writer: &mut Writer, ((account, index), record): (&TakingsLoanKey, &TakingsRecord)) {
     writer.u32(account.get());
     writer.u32(u32::try_from(*index).unwrap_or(u32::MAX));
     writer.list(record.case.as_bytes(), |writer, byte| writer.u8(*byte));
     writer.u128(record.billed.get().cast_unsigned());
 }
 
-fn read_takings(reader: &mut Reader<'_>) -> Option<(LoanKey, TakingsRecord)> {
+fn read_takings(reader: &mut Reader<'_>) -> Option<(TakingsLoanKey, TakingsRecord)> {
     let key = (AccountSlot::new(reader.u32()?), usize::try_from(reader.u32()?).ok()?);
     let case = CaseRecord::read_from_bytes(&reader.list(size_of::<CaseRecord>(), Reader::u8)?).ok()?;
     Some((key, TakingsRecord { case, billed: Money::new(reader.u128()?.cast_signed()) }))

@@ -8,7 +8,7 @@ use super::measures::{LoanTally, Measure, Month, Tallies, month_start};
 use super::register::{Collections, Promise, PromiseState};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::loan::performance::Holding;
+use crate::loan::performance::PortfolioStatus;
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, LedgerCode};
 use core::fmt;
@@ -262,7 +262,7 @@ impl<'a> CollectionsView<'a> {
             overdue_since: loan.overdue_since,
             days_past_due: loan.days_past_due(today),
             overdue: loan.overdue,
-            principal: if loan.holding == Holding::Open { loan.principal } else { Money::ZERO },
+            principal: if loan.holding == PortfolioStatus::Open { loan.principal } else { Money::ZERO },
             next_due: loan.next_due,
             reminded_on: Day::from_number(record.reminded_on).filter(|_| record.reminders > 0),
             reminders: record.reminders.into(),

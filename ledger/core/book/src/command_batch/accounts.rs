@@ -1,6 +1,6 @@
 //! The `create_accounts` command.
 
-use super::envelope::{EnvelopeStatuses, Origin};
+use super::envelope::{EnvelopeStatuses, ImportFields};
 use super::{Batch, EventPosition, Timestamps};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
@@ -22,7 +22,7 @@ pub(crate) struct AccountBatch;
 
 /// Returns the first envelope rule (import flag or timestamp) that an account violates.
 pub(super) fn check_envelope(first: &Account, account: &Account, timestamps: Timestamps) -> Option<Status> {
-    let origin = Origin {
+    let origin = ImportFields {
         batch_imported: first.flags.contains(AccountFlags::IMPORTED),
         event_imported: account.flags.contains(AccountFlags::IMPORTED),
         timestamp: account.timestamp,

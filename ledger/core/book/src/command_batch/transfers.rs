@@ -1,10 +1,10 @@
 //! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
-use super::envelope::{EnvelopeStatuses, Origin};
+use super::envelope::{EnvelopeStatuses, ImportFields};
 use super::{Batch, EventPosition};
 use crate::bank_ids::Originator;
 use crate::book::Book;
-use crate::clearing::is_leg;
+use crate::clearing::debits_clearing_account;
 use crate::outcome::{Outcome, Receipt};
 use crate::plan::{Overlay, TransferPlan, TransferRequest, View, reject};
 use crate::quantity::Timestamp;
@@ -27,7 +27,7 @@ fn plan(
     originator: Originator,
 ) -> Result<TransferPlan, Outcome<Status>> {
     let transfer = &events[position.index];
-    let origin = Origin {
+    let origin = ImportFields {
         batch_imported: events[0].flags.contains(TransferFlags::IMPORTED),
         event_imported: transfer.flags.contains(TransferFlags::IMPORTED),
         timestamp: transfer.timestamp,
@@ -85,7 +85,7 @@ impl Batch for TransferBatch {
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
         // The request is consumed by its first attempt, whatever the outcome.
         book.purposes.remainders.remove(&event.id);
-        if is_leg(event) && status.is_checked_after_id() {
+        if debits_clearing_account(event) && status.is_checked_after_id() {
             book.burn_leg(event.id, status);
         } else if status.burns_id() {
             book.burn(event.id);

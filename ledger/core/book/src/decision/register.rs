@@ -21,13 +21,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The outcome value that marks a record as a consent withdrawal rather than a decision.
-const WITHDRAWN: u8 = u8::MAX;
+const CONSENT_WITHDRAWN_OUTCOME: u8 = u8::MAX;
 
 /// The number of most recent decisions that are searched for open referrals.
 const RECENT_DECISIONS_MAX: usize = 100_000;
 
 /// The number of pages whose ids are stored in one step of retirement.
-const BATCH_PAGES: usize = 16;
+const PAGES_PER_INDEX_STEP: usize = 16;
 
 /// A stored decision or consent withdrawal.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -44,7 +44,7 @@ pub struct DecisionRecord {
     /// The indices of the model and the policy among those registered in the book.
     model: u32,
     policy: u32,
-    /// The number of a [`DecisionOutcome`], or [`WITHDRAWN`].
+    /// The number of a [`DecisionOutcome`], or [`CONSENT_WITHDRAWN_OUTCOME`].
     outcome: u8,
     cause: u8,
     /// Non-zero if the customer has moved to another shard.
@@ -188,17 +188,19 @@ impl Decisions {
 
     /// Moves the ids of a batch of old decisions from memory to the stored index. Returns `false` if no full page
     /// of decisions is old enough.
-    pub(crate) fn index_old(&mut self, horizon: Day) -> bool {
+    pub(crate) fn move_old_ids_to_stored_index(&mut self, horizon: Day) -> bool {
         let (records, first) = (&self.records, self.records.indexed);
         let end_of = |pages: usize| first.saturating_add(pages.saturating_mul(per_page::<DecisionRecord>()));
         let is_old = |end: &usize| {
             *end <= records.len() && records.read(end.saturating_sub(1)).day <= horizon.number()
         };
-        let Some(end) = (1..=BATCH_PAGES).map(end_of).take_while(is_old).last() else { return false };
+        let Some(end) = (1..=PAGES_PER_INDEX_STEP).map(end_of).take_while(is_old).last() else {
+            return false;
+        };
         let mut batch = Vec::new();
         for position in first..end {
             let record = self.records.read(position);
-            if record.outcome != WITHDRAWN {
+            if record.outcome != CONSENT_WITHDRAWN_OUTCOME {
                 self.by_case.remove(&record.id);
                 batch.push((record.id, u64::from(to_u32(position))));
             }
@@ -211,7 +213,7 @@ impl Decisions {
     /// Retires the decisions in the next resident page whose ids are stored. Returns the page after it.
     pub(crate) fn retire_page(&mut self, from: usize) -> Option<usize> {
         let page = self.records.next_resident_page(from, self.records.indexed)?;
-        let positions = self.records.select(page, &|_, record| record.outcome != WITHDRAWN);
+        let positions = self.records.select(page, &|_, record| record.outcome != CONSENT_WITHDRAWN_OUTCOME);
         self.records.evict(&positions);
         Some(page.saturating_add(1))
     }
@@ -290,15 +292,21 @@ impl Decisions {
     /// Records the withdrawal of a consent.
     pub(crate) fn withdraw(&mut self, account: AccountId, consent: u128, (timestamp, day): (Timestamp, i32)) {
         let (account, timestamp) = (account.get(), timestamp.get());
-        let record =
-            DecisionRecord { id: consent, account, timestamp, day, outcome: WITHDRAWN, ..Default::default() };
+        let record = DecisionRecord {
+            id: consent,
+            account,
+            timestamp,
+            day,
+            outcome: CONSENT_WITHDRAWN_OUTCOME,
+            ..Default::default()
+        };
         let position = self.records.push(record);
         self.index(to_u32(position));
     }
 
     fn index(&mut self, position: u32) {
         let record = self.records.read(to_usize(position));
-        if record.outcome == WITHDRAWN {
+        if record.outcome == CONSENT_WITHDRAWN_OUTCOME {
             self.by_consent.insert(record.id, position);
         } else if to_usize(position) >= self.records.indexed {
             self.by_case.insert(record.id, position);
@@ -374,7 +382,7 @@ impl Decisions {
             }
         }
         let is_valid = |record: &DecisionRecord| {
-            record.outcome == WITHDRAWN
+            record.outcome == CONSENT_WITHDRAWN_OUTCOME
                 || (record.model() < decisions.models.len()
                     && to_usize(record.policy) < decisions.policies.len()
                     && record.outcome().is_some())
@@ -405,7 +413,7 @@ impl Decisions {
 }
 
 /// Returns whether a decision fits its sandbox, given the model's earlier approvals.
-pub(crate) fn fits_sandbox(
+pub(crate) fn is_within_sandbox_limits(
     registered: Option<&RegisteredModel>,
     decision: &CreditDecision,
     today: i32,

@@ -10,7 +10,7 @@ use fen_terms::named;
 pub struct Score(i64);
 
 const DECIMALS: usize = 10;
-const ONE: i64 = 10_000_000_000;
+const FIXED_POINT_ONE: i64 = 10_000_000_000;
 
 impl Score {
     /// Creates a score from units of 10^-10.
@@ -27,7 +27,7 @@ impl Score {
 impl fmt::Display for Score {
     /// Formats the score as a decimal without trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (units, one) = (self.0.unsigned_abs(), ONE.unsigned_abs());
+        let (units, one) = (self.0.unsigned_abs(), FIXED_POINT_ONE.unsigned_abs());
         let sign = if self.0 < 0 { "-" } else { "" };
         let integer_part = units.checked_div(one).unwrap_or_default();
         let fraction = format!("{:0DECIMALS$}", units.checked_rem(one).unwrap_or_default());
@@ -82,8 +82,8 @@ const PROBABILITY_BAND_BOUNDS: [i64; 9] = [
     5_000_000_000,
 ];
 /// The band width for points. Most scorecards are scaled so that 20 points double the odds.
-const POINTS_BAND_WIDTH: i64 = 20 * ONE;
-const SUM_BAND_WIDTH: i64 = ONE / 2;
+const POINTS_BAND_WIDTH: i64 = 20 * FIXED_POINT_ONE;
+const SUM_BAND_WIDTH: i64 = FIXED_POINT_ONE / 2;
 
 impl ScoreScale {
     /// Returns the band width, or `None` for probabilities, whose bands vary in width.

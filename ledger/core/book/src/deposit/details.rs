@@ -135,12 +135,12 @@ impl DepositDetails {
     }
 
     /// Records that a payment received by a deposit at `paid_at` is being returned to another shard.
-    pub(crate) fn begin_return(&mut self, id: TransferId, paid_at: Timestamp) {
+    pub(crate) fn begin_payment_return(&mut self, id: TransferId, paid_at: Timestamp) {
         self.returns_in_flight.insert(id, paid_at);
     }
 
     /// Removes a return that has been delivered or rejected.
-    pub(crate) fn end_return(&mut self, id: TransferId) -> Option<Timestamp> {
+    pub(crate) fn end_payment_return(&mut self, id: TransferId) -> Option<Timestamp> {
         if self.returns_in_flight.is_empty() { None } else { self.returns_in_flight.remove(&id) }
     }
 

@@ -81,8 +81,8 @@ fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day,
     for end in ends.into_iter().chain([Day::MAX]) {
         let mut days_as_known = days.to_vec();
         for (_, reversal) in reversals.iter().filter(|(_, reversal)| reversal.since() >= end) {
-            change(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
-            change(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
+            adjust_value_day(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
+            adjust_value_day(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
         }
         let (draws, _) = cumulative_draws(&days_as_known);
         sums.push((from, amount_on(&draws, from)));
@@ -93,7 +93,7 @@ fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day,
 }
 
 /// Adjusts the given day, or the oldest retained day if that is later.
-fn change(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, posted: i128) {
+fn adjust_value_day(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, posted: i128) {
     let on = days.first().map_or(on, |first| on.max(first.on));
     let position = days.partition_point(|day| day.on < on);
     match days.get_mut(position) {
@@ -174,7 +174,7 @@ impl PaidInterest {
 
     /// Caps the non-earning interest at the day's opening balance. If overdrafts bear interest, charged
     /// interest does not count towards it.
-    pub(crate) fn bound(&mut self, charges_overdraft_interest: bool) {
+    pub(crate) fn clamp_non_earning_interest(&mut self, charges_overdraft_interest: bool) {
         let minimum = if charges_overdraft_interest { 0 } else { self.idle.min(0) };
         let bounded = self.idle.clamp(minimum, self.opening.max(0));
         if bounded != self.idle {
@@ -197,10 +197,10 @@ impl PaidInterest {
         days.push(ValueDay { on: self.on, net_movement: balance.saturating_sub(self.opening), posted: 0 });
         let before = draws_by_day(&days, &self.reversals);
         for (on, amount) in &changed.net_movement {
-            change(&mut days, *on, *amount, 0);
+            adjust_value_day(&mut days, *on, *amount, 0);
         }
         for (on, net) in posted {
-            change(&mut days, *on, 0, *net);
+            adjust_value_day(&mut days, *on, 0, *net);
         }
         let reversals = changed.reversals.clone();
         let after = draws_by_day(&days, &reversals);
@@ -227,7 +227,7 @@ impl PaidInterest {
 
     /// Returns the change caused by moving a transfer to another value date. A future date is applied to
     /// today, because the amount is excluded from the value-dated balance until then.
-    pub(crate) fn revalued(
+    pub(crate) fn value_date_change(
         &self,
         (payment, is_reversal): (u128, bool),
         amount: i128,
@@ -329,13 +329,13 @@ mod tests {
         // 3,000 was withdrawn, including 200 of interest. It is back-valued to before any interest was
         // posted, so 41 of the interest was overpaid.
         assert_eq!(paid.idle(7_200), 0);
-        let change = paid.revalued((7, false), -3_000, (day(70), day(20)), day(70));
+        let change = paid.value_date_change((7, false), -3_000, (day(70), day(20)), day(70));
         let posted = [(day(31), -11), (day(59), -30)];
         let (corrected, extra_earning) = paid.corrected(7_200, &change, &posted);
         assert_eq!(corrected.idle(7_159), 159);
         assert_eq!((amount_on(&extra_earning, day(69)), amount_on(&extra_earning, day(70))), (0, -200));
         // Restore the original value date.
-        let change = corrected.revalued((7, false), -3_000, (day(20), day(70)), day(70));
+        let change = corrected.value_date_change((7, false), -3_000, (day(20), day(70)), day(70));
         let (restored, _) = corrected.corrected(7_159, &change, &posted.map(|(on, net)| (on, -net)));
         assert_eq!(restored.idle(7_200), 0);
     }
@@ -357,7 +357,7 @@ mod tests {
         paid.begin(day(80), 10_150);
         // Back-value the reversal to the payment date. On the days in between, the balance was then 300
         // higher, and 200 more of it earned no interest.
-        let change = paid.revalued((7, true), 300, (day(75), day(70)), day(80));
+        let change = paid.value_date_change((7, true), 300, (day(75), day(70)), day(80));
         let (corrected, extra_earning) = paid.corrected(10_150, &change, &[]);
         assert_eq!(
             [69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))),
@@ -365,7 +365,7 @@ mod tests {
         );
         assert_eq!(corrected.idle(10_150), 150);
         // A future-valued reversal does not undo the payment yet.
-        let change = corrected.revalued((7, true), 300, (day(70), day(90)), day(80));
+        let change = corrected.value_date_change((7, true), 300, (day(70), day(90)), day(80));
         let (later, _) = corrected.corrected(10_150, &change, &[]);
         assert_eq!(later.idle(9_850), 0);
     }

@@ -16,12 +16,12 @@ fn month_code(month: i32) -> u8 {
 
 impl DepositRecord {
     /// Returns the code of the last month with a payment, and the number of payments in it.
-    fn last_paid(&self) -> (u8, u16) {
+    fn last_payment_month_and_count(&self) -> (u8, u16) {
         let [_, month, low, high] = self.state.to_le_bytes();
         (month, u16::from_le_bytes([low, high]))
     }
 
-    fn set_last_paid(&mut self, month: u8, count: u16) {
+    fn set_last_payment_month_and_count(&mut self, month: u8, count: u16) {
         let ([state, ..], [low, high]) = (self.state.to_le_bytes(), count.to_le_bytes());
         self.state = u32::from_le_bytes([state, month, low, high]);
     }
@@ -58,7 +58,7 @@ impl Deposits {
     pub(crate) fn count_payment(&mut self, index: u32, today: Day) {
         let (free, current_month, since) =
             (self.free_payments(index), month(today), self.first_refundable_month(index, today));
-        let (last, before) = self.record(index).last_paid();
+        let (last, before) = self.record(index).last_payment_month_and_count();
         let mut count = 1;
         if last == month_code(current_month) {
             count = before.saturating_add(1);
@@ -67,7 +67,7 @@ impl Deposits {
             self.details.record_payments(index, (current_month.saturating_sub(months_ago), before), since);
         }
         let record = self.record_mut(index);
-        record.set_last_paid(month_code(current_month), count);
+        record.set_last_payment_month_and_count(month_code(current_month), count);
         if count > free {
             record.payments = record.payments.wrapping_add(1);
         }
@@ -81,9 +81,9 @@ impl Deposits {
         {
             return;
         }
-        let (last, mut count) = self.record(index).last_paid();
+        let (last, mut count) = self.record(index).last_payment_month_and_count();
         if last == month_code(payment_month) {
-            self.record_mut(index).set_last_paid(last, count.saturating_sub(1));
+            self.record_mut(index).set_last_payment_month_and_count(last, count.saturating_sub(1));
         } else {
             count = self.details.uncount_payment(index, payment_month);
         }

@@ -95,17 +95,17 @@ pub struct Step {
 }
 
 /// The deposit records, by index.
-pub(crate) type Records = PagedTable<DepositRecord, { per_page::<DepositRecord>() }>;
+pub(crate) type DepositTable = PagedTable<DepositRecord, { per_page::<DepositRecord>() }>;
 /// Closing balances.
-pub(crate) type Steps = PagedTable<Step, { per_page::<Step>() }>;
+pub(crate) type ClosingBalanceTable = PagedTable<Step, { per_page::<Step>() }>;
 
 /// The register of deposits. See the module documentation.
 #[derive(Default)]
 pub struct Deposits {
     /// Every version of every product, in the order in which they took effect.
     versions: Vec<DepositProduct>,
-    pub(crate) records: Records,
-    steps: Steps,
+    pub(crate) records: DepositTable,
+    steps: ClosingBalanceTable,
     /// The index, plus one, of the head of the free list of steps, which is linked through `next`.
     free: u32,
     /// The index, plus one, of each account's deposit record.
@@ -299,7 +299,7 @@ impl Deposits {
     }
 
     /// Returns the deposits that are next to wake by the given day, for prefetching.
-    pub(crate) fn next_to_wake(&self, by: Day) -> impl Iterator<Item = u32> {
+    pub(crate) fn deposits_due_by(&self, by: Day) -> impl Iterator<Item = u32> {
         self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
@@ -342,7 +342,7 @@ impl Deposits {
     }
 
     /// Returns the open savings accounts of a product.
-    pub(crate) fn savings_under(&self, id: u128) -> Vec<u32> {
+    pub(crate) fn open_savings_accounts_of(&self, id: u128) -> Vec<u32> {
         let is_match = |index: &u32| {
             let product = self.version(self.record(*index).version);
             self.record(*index).is_open() && product.id == id && product.terms.term.is_none()
@@ -417,7 +417,7 @@ impl Deposits {
     }
 
     /// Returns the interest-earning balance before the last change.
-    pub(crate) fn last_closing(&self, index: u32) -> i128 {
+    pub(crate) fn last_closing_balance(&self, index: u32) -> i128 {
         let last = self.record(index).last_step.checked_sub(1);
         last.map_or(0, |last| self.steps.get(to_usize(last)).balance)
     }
@@ -428,7 +428,7 @@ impl Deposits {
     }
 
     /// Returns the index of a product's first savings version.
-    pub(crate) fn savings_of(&self, id: u128) -> u32 {
+    pub(crate) fn first_savings_version(&self, id: u128) -> u32 {
         let is_match = |product: &DepositProduct| product.id == id && product.terms.term.is_none();
         to_u32(self.versions.iter().position(is_match).unwrap_or_default())
     }

@@ -186,7 +186,7 @@ impl ValueDays {
     }
 
     /// Returns whether the deposit's current day is earlier than `today`.
-    pub(crate) fn is_over(&self, index: u32, today: Day) -> bool {
+    pub(crate) fn has_day_ended(&self, index: u32, today: Day) -> bool {
         self.record(index).is_some_and(|record| record.on < today.number())
     }
 

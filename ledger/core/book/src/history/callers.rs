@@ -8,7 +8,7 @@ use crate::non_money::CALLER_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
 /// The first behaviour version that records callers.
-const SINCE: Behaviour = Behaviour::SECOND;
+const CALLERS_RECORDED_SINCE: Behaviour = Behaviour::SECOND;
 
 impl Book {
     /// Sets the caller of subsequent commands. Names longer than [`NAME_MAX`] bytes are truncated when they
@@ -32,7 +32,7 @@ impl Book {
 
     /// Starts recording callers if this behaviour version does so and the previous one did not.
     pub(crate) fn start_recording_callers(&mut self, version: Behaviour) {
-        if version >= SINCE && self.callers.recorded.since.is_none() {
+        if version >= CALLERS_RECORDED_SINCE && self.callers.recorded.since.is_none() {
             let next = self.tail.next_number();
             self.callers.recorded = RecordedCallers { since: Some(next), name: String::new(), told_at: next };
         }

@@ -14,32 +14,32 @@ pub(crate) fn factor(contract: &Contract, rate: Rate, span: &Span, from: Day, to
 
 /// An exact interest amount with no intermediate rounding. Uses machine integers as long as the value fits.
 #[derive(Clone, Debug)]
-pub(crate) struct Exact {
+pub(crate) struct ExactInterest {
     numerator: u128,
     denominator: u128,
     /// The overflow part, which is added to the fraction.
     overflow: Option<BigRational>,
 }
 
-impl Default for Exact {
+impl Default for ExactInterest {
     fn default() -> Self {
         Self { numerator: 0, denominator: 1, overflow: None }
     }
 }
 
-impl From<BigRational> for Exact {
+impl From<BigRational> for ExactInterest {
     fn from(value: BigRational) -> Self {
         Self { overflow: (!value.is_zero()).then_some(value), ..Self::default() }
     }
 }
 
-impl From<Money> for Exact {
+impl From<Money> for ExactInterest {
     fn from(money: Money) -> Self {
         if money.is_zero() { Self::default() } else { Self::from(exact(money)) }
     }
 }
 
-impl Exact {
+impl ExactInterest {
     /// Adds another exact amount.
     pub(crate) fn include(&mut self, other: Self) {
         self.add_fraction(other.numerator, other.denominator);
@@ -49,7 +49,7 @@ impl Exact {
     }
 
     /// Subtracts an amount, down to zero.
-    pub(crate) fn less(self, amount: Money) -> Self {
+    pub(crate) fn saturating_sub(self, amount: Money) -> Self {
         if amount.is_zero() {
             return self;
         }

@@ -13,14 +13,14 @@ use fen_terms::Day;
 
 /// Money withdrawn from future instalments.
 #[derive(Default)]
-pub(super) struct Advance {
+pub(super) struct AdvancePayments {
     /// The principal and interest of each instalment, by row key.
     paid: Vec<(u32, Parts)>,
     /// The end of the schedule from which the instalments were paid without a gap, if any.
     order: Option<InAdvance>,
 }
 
-impl Advance {
+impl AdvancePayments {
     /// Returns the keys of the instalments that were paid.
     pub(super) fn keys(&self) -> impl Iterator<Item = u32> {
         self.paid.iter().map(|(key, _)| *key)
@@ -48,12 +48,12 @@ impl LoanLifecycle<'_> {
     }
 
     /// Withdraws the principal and interest paid on instalments that are due after a day.
-    pub(super) fn withdraw_advance(&mut self, on: Day) -> Advance {
+    pub(super) fn withdraw_advance_payments(&mut self, on: Day) -> AdvancePayments {
         if !self.event_behaviour.reallocates_advance_payments()
             || self.contract.interest_on != InterestOn::Schedule
             || self.is_settled_early
         {
-            return Advance::default();
+            return AdvancePayments::default();
         }
         let future = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
         let order = if self.is_paid_in_order(future()) {
@@ -75,11 +75,15 @@ impl LoanLifecycle<'_> {
             let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
             self.movements.push((counts_from, -principal));
         }
-        Advance { paid, order }
+        AdvancePayments { paid, order }
     }
 
     /// Allocates withdrawn money to the current schedule. Returns the excess over the amount owed.
-    pub(super) fn restore_advance(&mut self, advance: &Advance, effect: &mut Effect) -> Money {
+    pub(super) fn restore_advance_payments(
+        &mut self,
+        advance: &AdvancePayments,
+        effect: &mut Effect,
+    ) -> Money {
         if advance.paid.is_empty() {
             return Money::ZERO;
         }

@@ -21,12 +21,12 @@ impl LoanLifecycle<'_> {
             // An instalment that the change makes due today is not final yet.
             self.billed_before = self.billed_before.min(Some(on));
         }
-        let advance = self.withdraw_advance(on);
+        let advance = self.withdraw_advance_payments(on);
         change(self)?;
         if !advance.keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
-        let rest = self.restore_advance(&advance, effect);
+        let rest = self.restore_advance_payments(&advance, effect);
         self.add_overpaid(rest, on);
         let after = self.due_dates();
         let is_deferred = after > before || after.last() > before.last();
@@ -51,7 +51,7 @@ impl LoanLifecycle<'_> {
 
     /// Rolls a due date to a business day after the previous due date or the disbursement. If the holiday
     /// convention does not give such a day, uses the first business day after `previous`.
-    pub(super) fn rolled_after(&self, day: Day, previous: Day) -> Day {
+    pub(super) fn rolled_due_date_after(&self, day: Day, previous: Day) -> Day {
         let rolled = self.rolled(day);
         match &self.contract.holidays {
             Some(holidays) if rolled <= previous && self.event_behaviour.separates_rolled_due_dates() => {
@@ -62,9 +62,9 @@ impl LoanLifecycle<'_> {
     }
 
     /// Rolls consecutive due dates, the first of which follows `start`.
-    pub(super) fn rolled_all(&self, days: impl Iterator<Item = Day>, start: Day) -> Vec<Day> {
+    pub(super) fn rolled_due_dates(&self, days: impl Iterator<Item = Day>, start: Day) -> Vec<Day> {
         let roll = |previous: &mut Day, day| {
-            *previous = self.rolled_after(day, *previous);
+            *previous = self.rolled_due_date_after(day, *previous);
             Some(*previous)
         };
         days.scan(start, roll).collect()
@@ -72,7 +72,7 @@ impl LoanLifecycle<'_> {
 
     /// Records how the period that ends on a due date is charged, before that date changes. A period that
     /// returns to the same dates is charged as before.
-    pub(super) fn remember_period(&mut self, due_on: Day) {
+    pub(super) fn record_period_ending_on(&mut self, due_on: Day) {
         let row = self.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on == due_on);
         if let Some(span) = row.and_then(|row| row.span) {
             self.record_period(span);

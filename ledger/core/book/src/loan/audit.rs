@@ -126,7 +126,7 @@ impl Loans {
                 sum.earning.replace(&Unbilled::default(), &unbilled);
             }
             // Count each borrower's list once, at its first loan.
-            if record.owed().is_positive() && self.register.is_first(slot, accounts) {
+            if record.owed().is_positive() && self.register.is_first_of_borrower(slot, accounts) {
                 let borrower = self.register.borrower(slot, accounts);
                 sum.borrowers = sum.borrowers.saturating_add(1);
                 sum.listed += self.register.owed_by(borrower, accounts).unwrap_or_default();
@@ -137,7 +137,7 @@ impl Loans {
 
     /// Returns a loan's posted position and unbilled interest without folding its events, unless it is retired.
     pub(crate) fn posted_state(&self, slot: LoanSlot, accounts: &Accounts) -> (Position, Unbilled) {
-        let Some(mut run) = self.register.run(slot) else {
+        let Some(mut run) = self.register.compact_loan(slot) else {
             let loan = self.loan_at(slot, accounts);
             return (loan.posted, loan.unbilled.clone());
         };
@@ -161,7 +161,7 @@ impl Loans {
         let as_of = self.today().max(record.as_of());
         let outlook = self.evaluate_as_posted(&loan, as_of);
         let mut unbilled = loan.unbilled.clone();
-        let compact = self.register.run(slot).map(|mut run| {
+        let compact = self.register.compact_loan(slot).map(|mut run| {
             run.advance_to(as_of);
             unbilled = run.unbilled();
             run.compact

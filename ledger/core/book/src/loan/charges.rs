@@ -73,11 +73,11 @@ impl LoanLifecycle<'_> {
         if let Some(index) = self.rows.iter().position(|row| accepts_charges(row) && row.due_on >= due_on) {
             return index;
         }
-        self.extra_row(due_on)
+        self.ensure_extra_row(due_on)
     }
 
     /// Returns the index of the extra row, making it due no earlier than `due_on`.
-    pub(super) fn extra_row(&mut self, due_on: Day) -> usize {
+    pub(super) fn ensure_extra_row(&mut self, due_on: Day) -> usize {
         let last = self.rows.iter().rposition(|row| row.kind == RowKind::Extra);
         if let Some(row) = last.and_then(|index| self.rows.get_mut(index)) {
             row.due_on = row.due_on.max(due_on);
@@ -122,7 +122,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Waives fees or penalties in due date order, regardless of which charge they came from.
-    pub(super) fn forgive(&mut self, kind: ChargeKind, amount: Money) -> Result<Parts, LoanStatus> {
+    pub(super) fn waive_by_kind(&mut self, kind: ChargeKind, amount: Money) -> Result<Parts, LoanStatus> {
         let component = component_of(kind);
         if amount > self.outstanding()[component] {
             return Err(LoanStatus::ExceedsOwed);

@@ -29,7 +29,7 @@ const _: () =
 const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than timestamps");
 
 /// An invariant checked by `Command::decode` and by every caller that appends commands to the log.
-pub(crate) const DECODES: &str = "the log only accepts loan commands that decode";
+pub(crate) const DECODE_INVARIANT: &str = "the log only accepts loan commands that decode";
 
 /// A command to the loan subsystem.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -103,7 +103,7 @@ impl LoanCommand {
     }
 
     fn read(body: &[u8]) -> Option<Self> {
-        if let Some(mut orders) = Orders::of(body) {
+        if let Some(mut orders) = LoanOrderDecoder::of(body) {
             let all = orders.by_ref().collect();
             return orders.is_at_end().then_some(Self::Orders(all));
         }
@@ -123,14 +123,14 @@ impl LoanCommand {
     /// # Errors
     /// Same as [`LoanCommand::decode`].
     pub fn check(body: &[u8]) -> Result<(), String> {
-        let is_valid =
-            Orders::of(body).map_or_else(|| Self::read(body).is_some(), |orders| orders.ids().is_some());
+        let is_valid = LoanOrderDecoder::of(body)
+            .map_or_else(|| Self::read(body).is_some(), |orders| orders.ids().is_some());
         if is_valid { Ok(()) } else { Err(decode_error(body)) }
     }
 
     /// Returns the number of events in an encoded command and the timestamps that they need, or zeros if it
     /// is not a command.
-    pub(crate) fn counts(body: &[u8]) -> (usize, usize) {
+    pub(crate) fn event_and_timestamp_counts(body: &[u8]) -> (usize, usize) {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
@@ -144,7 +144,7 @@ impl LoanCommand {
 
     /// Returns the client-chosen transfer ids in an encoded command.
     pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
-        Orders::of(body).and_then(Orders::ids).unwrap_or_default()
+        LoanOrderDecoder::of(body).and_then(LoanOrderDecoder::ids).unwrap_or_default()
     }
 }
 
@@ -153,12 +153,12 @@ fn decode_error(body: &[u8]) -> String {
 }
 
 /// An iterator that lazily decodes the events of a command.
-pub(crate) struct Orders<'a> {
+pub(crate) struct LoanOrderDecoder<'a> {
     reader: Reader<'a>,
     remaining: u32,
 }
 
-impl<'a> Orders<'a> {
+impl<'a> LoanOrderDecoder<'a> {
     /// Creates the iterator. Returns `None` if the bytes are another kind of command or invalid.
     pub(crate) fn of(body: &'a [u8]) -> Option<Self> {
         let mut reader = Reader::new(body);
@@ -190,10 +190,10 @@ impl<'a> Orders<'a> {
     }
 }
 
-impl Iterator for Orders<'_> {
+impl Iterator for LoanOrderDecoder<'_> {
     type Item = LoanOrder;
 
-    /// Also returns `None` if an event is malformed. See [`Orders::is_at_end`].
+    /// Also returns `None` if an event is malformed. See [`LoanOrderDecoder::is_at_end`].
     fn next(&mut self) -> Option<LoanOrder> {
         let remaining = self.remaining.checked_sub(1)?;
         let order = self.reader.order()?;

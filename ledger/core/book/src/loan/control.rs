@@ -88,14 +88,14 @@ impl Role {
 
 /// Returns the part of a control account's id that identifies its product.
 pub fn product_bits(product: ProductId) -> u64 {
-    const HASHED: u64 = 1 << 55;
+    const HASHED_ID_BIT: u64 = 1 << 55;
     match u64::try_from(product) {
-        Ok(small) if small < HASHED => small,
+        Ok(small) if small < HASHED_ID_BIT => small,
         Ok(_) | Err(_) => {
             let digest = Sha256::digest(product.to_le_bytes());
             let mut first = [0; 8];
             first.copy_from_slice(&digest[..8]);
-            HASHED | (u64::from_le_bytes(first) & (HASHED - 1))
+            HASHED_ID_BIT | (u64::from_le_bytes(first) & (HASHED_ID_BIT - 1))
         }
     }
 }
@@ -253,7 +253,7 @@ pub(crate) fn legs(
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<Leg>,
 ) {
-    legs_with(ROLE_PAIRS_V5, slots, change, external, legs);
+    legs_with_role_pairs(ROLE_PAIRS_V5, slots, change, external, legs);
 }
 
 /// Writes the transfers that effect a change under behaviour versions 2 to 4.
@@ -263,10 +263,10 @@ pub(crate) fn legs_before_v5(
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<Leg>,
 ) {
-    legs_with(ROLE_PAIRS, slots, change, external, legs);
+    legs_with_role_pairs(ROLE_PAIRS, slots, change, external, legs);
 }
 
-fn legs_with<const COUNT: usize>(
+fn legs_with_role_pairs<const COUNT: usize>(
     pairs: [(Role, Role); COUNT],
     slots: &ControlSlots,
     change: &Position,

@@ -20,14 +20,14 @@ use num_traits::Zero;
 
 /// The fee of one draw, and the scheduled principal over which it is earned.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct FeeSchedule {
+pub(super) struct FeeAmortisation {
     fee: Money,
     drawn_on: Day,
     /// The principal of each instalment after the draw, with its due date.
     instalments: Vec<(Day, Money)>,
 }
 
-impl FeeSchedule {
+impl FeeAmortisation {
     /// Returns the part of the fee that is not earned by the start of a day.
     fn unearned(&self, day: Day) -> Money {
         let principal_days = |from: Day| -> BigRational {

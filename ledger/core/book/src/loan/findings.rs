@@ -14,7 +14,7 @@ use super::position::position;
 use super::product::Product;
 use super::record::Loan;
 use super::register::to_usize;
-use super::share::share;
+use super::share::bank_share;
 use super::status::LoanStatus;
 use super::unbilled::{Accruals, Unbilled};
 use crate::accounts::Accounts;
@@ -76,25 +76,25 @@ impl Loans {
         let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
         let review = |slot| {
             let as_of = self.today().max(self.register.record(slot).as_of());
-            self.review(&self.loan_at(slot, accounts), as_of)
+            self.finding_for(&self.loan_at(slot, accounts), as_of)
         };
         slots.filter_map(review).collect()
     }
 
-    fn review(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
+    fn finding_for(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
         let product = self.product_of(loan);
         // The audit reports a loan whose events cannot be folded.
-        let mut state = loan.fold(&loan.events, as_of).ok()?.before_event_under(self.behaviour);
+        let mut state = loan.fold(&loan.events, as_of).ok()?.with_event_behaviour(self.behaviour);
         state.posting_behaviour = loan.behaviour;
         let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
         let mut rejection = None;
         if loan.contract.behaviour < Behaviour::NEWEST {
             let newest = EventBehaviours::all(Behaviour::NEWEST);
-            match LoanLifecycle::fold_under(&loan.contract, &loan.events, &newest, as_of) {
+            match LoanLifecycle::fold_with_behaviours(&loan.contract, &loan.events, &newest, as_of) {
                 Ok(mut corrected) => {
                     corrected.posting_behaviour = loan.behaviour;
-                    let pairs = amounts(&state, product, as_of).into_iter();
-                    let pairs = pairs.zip(amounts(&corrected, product, as_of));
+                    let pairs = compared_amounts(&state, product, as_of).into_iter();
+                    let pairs = pairs.zip(compared_amounts(&corrected, product, as_of));
                     let compare = |((name, posted), (_, correct))| LoanDifference { name, posted, correct };
                     differences.extend(pairs.map(compare));
                 }
@@ -120,7 +120,7 @@ fn ledger_differences(
     let owed = state.owed_today(as_of);
     let difference = |name, posted, correct| LoanDifference { name, posted, correct };
     let mut differences = vec![
-        difference("principal", posted[Role::Principal], share(owed.principal, &product.funders)),
+        difference("principal", posted[Role::Principal], bank_share(owed.principal, &product.funders)),
         difference("penalties receivable", posted[Role::PenaltyReceivable], owed.penalties),
     ];
     if product.classes.is_non_accrual(state.days_past_due(as_of)) {
@@ -134,7 +134,7 @@ fn ledger_differences(
 }
 
 /// Returns the amounts that a corrected rule can change.
-fn amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
+fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
     let position = position(state, product, as_of);
     let mut accruals = Accruals::default();
     accruals.replace(&Unbilled::default(), &state.unbilled(product, as_of));

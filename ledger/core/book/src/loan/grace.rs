@@ -5,7 +5,7 @@
 //! of the earlier periods less what their rows billed. An event that replaces the schedule or settles the loan
 //! ends the deferral, and moves that interest into the current instalment.
 
-use super::accrual::{self, Exact};
+use super::accrual::{self, ExactInterest};
 use super::contract::InterestOn;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
@@ -15,7 +15,7 @@ use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
     /// Returns the position of an instalment within its schedule, given its position among all instalments.
-    fn place_in_schedule(&self, ordinal: usize) -> usize {
+    fn position_in_schedule(&self, ordinal: usize) -> usize {
         ordinal.saturating_sub(self.schedule_start_for(ordinal).instalments)
     }
 
@@ -26,12 +26,12 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether the period of an instalment is free of interest.
     pub(super) fn is_interest_free(&self, ordinal: usize) -> bool {
-        self.place_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest_free)
+        self.position_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest_free)
     }
 
     /// Returns whether a later instalment bills the interest of this one.
     pub(super) fn defers_interest(&self, ordinal: usize) -> bool {
-        self.place_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest)
+        self.position_in_schedule(ordinal) < usize::from(self.grace_of_instalments().interest)
             && !(self.event_behaviour.honours_interest_grace()
                 && self.instalments().nth(ordinal.saturating_add(1)).is_none())
     }
@@ -50,29 +50,29 @@ impl LoanLifecycle<'_> {
             return Vec::new();
         }
         let ordinal = self.ordinal_of(index);
-        let place = self.place_in_schedule(ordinal);
+        let place = self.position_in_schedule(ordinal);
         let count = if place <= grace { place } else { 0 };
         self.instalments().skip(ordinal.saturating_sub(count)).take(count).collect()
     }
 
     /// Returns the exact interest that earlier periods have deferred to the instalment with this index.
-    pub(super) fn deferred_exact(&self, index: usize, as_of: Option<Day>) -> Exact {
-        let mut deferred = Exact::default();
+    pub(super) fn exact_deferred_interest(&self, index: usize, as_of: Option<Day>) -> ExactInterest {
+        let mut deferred = ExactInterest::default();
         for earlier in self.rows_deferred_to(index) {
             let Some(row) = self.rows.get(earlier) else { continue };
-            deferred.include(self.interest_exact(earlier, row.due_on, as_of));
-            deferred = deferred.less(row.due.interest);
+            deferred.include(self.exact_interest_until(earlier, row.due_on, as_of));
+            deferred = deferred.saturating_sub(row.due.interest);
         }
         deferred
     }
 
     /// Returns the same interest, rounded.
     pub(super) fn deferred_interest(&self, index: usize) -> Money {
-        self.deferred_exact(index, self.as_of_for_plan()).round(self.contract)
+        self.exact_deferred_interest(index, self.actual_balance_cutoff()).round(self.contract)
     }
 
     /// Returns the interest of earlier periods that an instalment has taken over, whether deferred or carried.
-    pub(super) fn interest_taken_over(&self, index: usize) -> Money {
+    pub(super) fn interest_from_earlier_periods(&self, index: usize) -> Money {
         self.rows.get(index).map_or(Money::ZERO, |row| row.interest_carried) + self.deferred_interest(index)
     }
 
@@ -92,7 +92,7 @@ impl LoanLifecycle<'_> {
             return;
         }
         self.fix_subsidies_before_grace_changes(on);
-        if let Some(index) = self.current(on) {
+        if let Some(index) = self.current_instalment_index(on) {
             let deferred = self.deferred_interest(index);
             let row = self.rows.get(index).filter(|row| self.first_day_of(row) < row.from);
             let since = row.map(|row| (row.key, self.first_day_of(row)));
@@ -100,7 +100,7 @@ impl LoanLifecycle<'_> {
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }
-            self.take_over_paid_interest(index);
+            self.move_paid_interest_to_current(index);
         }
         let affected = usize::from(self.terms.grace.interest).saturating_add(1);
         let indices: Vec<usize> =
@@ -111,7 +111,7 @@ impl LoanLifecycle<'_> {
             }
         }
         self.terms.grace.interest = 0;
-        self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
+        self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         self.reprice_on_balance(on);
     }
 
@@ -124,7 +124,7 @@ impl LoanLifecycle<'_> {
 
     /// With interest on the balance, an advance payment pays the interest so far on the first instalment that
     /// bills any. Moves those payments to the current instalment, which is about to bill that interest itself.
-    fn take_over_paid_interest(&mut self, current: usize) {
+    fn move_paid_interest_to_current(&mut self, current: usize) {
         if self.contract.interest_on != InterestOn::Balance || !self.defers_interest(self.ordinal_of(current))
         {
             return;
@@ -150,7 +150,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the planned interest of the instalment that bills the deferred interest.
-    pub(super) fn planned_with_deferred(&self, first: usize) -> Money {
+    pub(super) fn planned_interest_of_billing_row(&self, first: usize) -> Money {
         let row = self.billing_row(first).and_then(|index| self.rows.get(index));
         row.map_or(Money::ZERO, |row| row.interest_planned)
     }
@@ -184,7 +184,7 @@ impl LoanLifecycle<'_> {
         let Some((billing, start)) = self.billing_row(first).zip(self.instalments().nth(first)) else {
             return;
         };
-        self.spread_deferred_interest(first, self.planned_with_deferred(first));
+        self.spread_deferred_interest(first, self.planned_interest_of_billing_row(first));
         let deferred = self.deferred_interest(start);
         if let Some(Level::Total(total)) = self.rows.get_mut(billing).map(|row| &mut row.level) {
             *total += deferred;

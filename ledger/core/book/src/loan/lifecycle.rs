@@ -24,7 +24,7 @@ use super::bullet::BulletInterest;
 use super::concession::Concessions;
 use super::contract::{Contract, InterestOn, Prepayment};
 use super::conversion::from_terms;
-use super::deferred_fee::FeeSchedule;
+use super::deferred_fee::FeeAmortisation;
 use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviours;
 use super::money::{Component, Money, Parts};
@@ -187,7 +187,7 @@ pub struct LoanLifecycle<'a> {
     /// The price and its result, if the loan was sold for a price.
     pub(super) sale_price: Option<SalePrice>,
     /// The disbursement fees since the loan was last fully repaid.
-    pub(super) fee_schedules: Vec<FeeSchedule>,
+    pub(super) fee_schedules: Vec<FeeAmortisation>,
     /// The first day that a row's `interest_settled` covers, by row key, where its subsidy depends on that.
     pub(super) accrued_since: BTreeMap<u32, Day>,
     pub(super) next_key: u32,
@@ -200,11 +200,11 @@ impl<'a> LoanLifecycle<'a> {
     /// Returns the status of the first invalid event. Only the new event of the current command is ever
     /// rejected this way.
     pub fn fold(contract: &'a Contract, events: &[Event], as_of: Day) -> Result<Self, LoanStatus> {
-        Self::fold_under(contract, events, &EventBehaviours::default(), as_of)
+        Self::fold_with_behaviours(contract, events, &EventBehaviours::default(), as_of)
     }
 
     /// Like [`Self::fold`], for events that may be of later behaviour versions than the contract.
-    pub(crate) fn fold_under(
+    pub(crate) fn fold_with_behaviours(
         contract: &'a Contract,
         events: &[Event],
         behaviours: &EventBehaviours,
@@ -223,7 +223,7 @@ impl<'a> LoanLifecycle<'a> {
 
     /// Returns this state as an event of a behaviour version would find it, so that the payoff amount is the
     /// one that a settlement will charge.
-    pub(super) fn before_event_under(mut self, behaviour: Behaviour) -> Self {
+    pub(super) fn with_event_behaviour(mut self, behaviour: Behaviour) -> Self {
         if behaviour.applies_corrections_to_existing_loans() {
             self.event_behaviour = self.event_behaviour.max(behaviour);
         }
@@ -289,7 +289,7 @@ impl<'a> LoanLifecycle<'a> {
         self.event_behaviour = behaviours.of(event.sequence).max(self.contract.behaviour);
         // A sale fixes the accrued interest as it is posted at that time.
         self.posting_behaviour = self.posting_behaviour.max(self.event_behaviour);
-        self.fix_instalments_before(on);
+        self.finalise_instalments_before(on);
         self.mark_unpaid_rows(on);
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
@@ -318,7 +318,7 @@ impl<'a> LoanLifecycle<'a> {
                 effect.parts = self.waive_charges(on, |state| state.waive(charge))?;
             }
             EventKind::Forgive { kind, amount } => {
-                effect.parts = self.waive_charges(on, |state| state.forgive(kind, amount))?;
+                effect.parts = self.waive_charges(on, |state| state.waive_by_kind(kind, amount))?;
             }
             EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
                 effect.parts.principal = self.credit(amount, on);

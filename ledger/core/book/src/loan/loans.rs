@@ -203,7 +203,7 @@ impl Loans {
         let agreement = self.register.agreement(slot);
         let mut contract = agreement.contract.clone();
         contract.subsidy_room = record.subsidy_allowance();
-        let run = self.register.run(slot).map(|run| (run.position(), run.unbilled()));
+        let run = self.register.compact_loan(slot).map(|run| (run.position(), run.unbilled()));
         let is_compact = run.is_some();
         let (posted, unbilled) = run.unwrap_or_default();
         let line = if is_compact { CreditLine::None } else { self.register.credit_line_of(slot, accounts) };
@@ -253,7 +253,7 @@ impl Loans {
     pub fn lifecycle<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
         let state_of = loan.fold(&loan.events, self.today());
         let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
-        LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of.before_event_under(self.behaviour) }
+        LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of.with_event_behaviour(self.behaviour) }
     }
 
     /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise
@@ -345,12 +345,12 @@ impl Loans {
         events: &[Event],
         as_of: Day,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        Self::evaluate_with(loan, self.product_of(loan), events, as_of, self.behaviour)
+        Self::evaluate_with_product(loan, self.product_of(loan), events, as_of, self.behaviour)
     }
 
     /// Evaluates a loan under the behaviour version with which its position was last posted.
     pub(crate) fn evaluate_as_posted(&self, loan: &Loan, as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
-        Self::evaluate_with(loan, self.product_of(loan), &loan.events, as_of, loan.behaviour)
+        Self::evaluate_with_product(loan, self.product_of(loan), &loan.events, as_of, loan.behaviour)
     }
 
     /// Schedules loans with funders for the next day-end, so that a newer behaviour version can reallocate
@@ -370,7 +370,7 @@ impl Loans {
     }
 
     /// Evaluates a loan under a given product. The loan need not be in the book yet.
-    pub(crate) fn evaluate_with(
+    pub(crate) fn evaluate_with_product(
         loan: &Loan,
         product: &Product,
         events: &[Event],
@@ -399,13 +399,13 @@ impl Loans {
         product: &Product,
         as_of: Day,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        let evaluation = Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)?;
+        let evaluation = Self::evaluate_with_product(loan, product, &loan.events, as_of, self.behaviour)?;
         let cap = loan.contract.subsidy.and_then(|subsidy| subsidy.borrower_max);
         let available = cap.map(|cap| self.subsidy_available(loan, cap));
         match available.filter(|available_max| evaluation.subsidy_held > *available_max) {
             Some(available_max) if loan.contract.behaviour.reserves_only_scheduled_subsidy() => {
                 loan.contract.subsidy_room = available_max;
-                Self::evaluate_with(loan, product, &loan.events, as_of, self.behaviour)
+                Self::evaluate_with_product(loan, product, &loan.events, as_of, self.behaviour)
             }
             Some(_) | None => Ok(evaluation),
         }
@@ -429,16 +429,22 @@ impl Loans {
         };
         let mut unbounded = loan.contract.clone();
         unbounded.subsidy_room = Money::from_minor(super::money::MONEY_MAX);
-        let planned = LoanLifecycle::fold_under(&unbounded, &loan.events, &loan.event_behaviours, on)?
-            .rows
-            .iter()
-            .map(|row| row.subsidised)
-            .sum::<Money>();
+        let planned =
+            LoanLifecycle::fold_with_behaviours(&unbounded, &loan.events, &loan.event_behaviours, on)?
+                .rows
+                .iter()
+                .map(|row| row.subsidised)
+                .sum::<Money>();
         Ok(planned.min(self.subsidy_available(loan, cap)).max(allowance))
     }
 
     /// Records a change in a loan's use of its borrower's subsidy cap.
-    pub(crate) fn hold_subsidy(&mut self, product_id: ProductId, account_id: AccountId, delta: Money) {
+    pub(crate) fn record_subsidy_usage(
+        &mut self,
+        product_id: ProductId,
+        account_id: AccountId,
+        delta: Money,
+    ) {
         if delta.is_zero() {
             return;
         }
@@ -499,7 +505,7 @@ impl Loans {
             (loan.unbilled, loan.subsidy_held) = (evaluation.unbilled.clone(), evaluation.subsidy_held);
             let (product_id, account_id) = (loan.product_id, loan.account_id);
             self.register.insert_expanded(slot, loan);
-            self.hold_subsidy(product_id, account_id, delta);
+            self.record_subsidy_usage(product_id, account_id, delta);
         }
         self.update_totals(slot, &before, &change, accounts);
     }

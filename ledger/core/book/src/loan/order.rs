@@ -22,7 +22,7 @@ pub(super) const OPEN_LINE: u16 = 1;
 pub(super) const DISBURSE: u16 = 2;
 
 /// The log tag of a sale for a price. Every other action is tagged with its number.
-const SELL_AT: u16 = 0x800e;
+const SELL_AT_PRICE: u16 = 0x800e;
 
 /// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -403,7 +403,11 @@ impl Writer {
         self.u128(order.id);
         self.u128(order.loan_id);
         self.date(order.effective_on);
-        self.u16(if matches!(order.act, LoanAction::SellAt { .. }) { SELL_AT } else { order.act.number() });
+        self.u16(if matches!(order.act, LoanAction::SellAt { .. }) {
+            SELL_AT_PRICE
+        } else {
+            order.act.number()
+        });
         match &order.act {
             LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) => self.opening(opening),
             LoanAction::Repay { account_id, amount, in_advance } => {
@@ -490,7 +494,7 @@ impl Reader<'_> {
             12 => LoanAction::WriteOff,
             13 => LoanAction::Recover { account_id: self.account()?, amount: self.amount()? },
             14 => LoanAction::Sell { owner: self.u128()? },
-            SELL_AT => LoanAction::SellAt { owner: self.u128()?, price: self.amount()? },
+            SELL_AT_PRICE => LoanAction::SellAt { owner: self.u128()?, price: self.amount()? },
             15 => LoanAction::WaiveDebt { kind: self.debt_kind()?, amount: self.amount()? },
             16 => LoanAction::Settle { account_id: self.account()?, amount: self.amount()? },
             _ => return None,

@@ -73,7 +73,7 @@ impl LoanLifecycle<'_> {
         let has_extra = self.rows.iter().any(|row| row.kind == RowKind::Extra);
         match self.rows.iter().rposition(|row| instalment(row) && row.due_on == on) {
             Some(index) if !has_extra => index,
-            Some(_) | None => self.extra_row(on),
+            Some(_) | None => self.ensure_extra_row(on),
         }
     }
 }

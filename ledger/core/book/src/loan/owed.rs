@@ -54,7 +54,7 @@ impl BalanceIndex {
         }
         let rows = || order.iter().filter_map(|index| state.rows.get(*index));
         let settlement_sums = |(on, principal): &(Day, Vec<(u32, Money)>)| {
-            (*on, FenwickTree::new(rows().map(|row| settled(principal, row.key))))
+            (*on, FenwickTree::new(rows().map(|row| principal_settled_early(principal, row.key))))
         };
         let needs_settlements = as_of.is_none() || state.contract.interest_on == InterestOn::Schedule;
         let settlements = state.settlements.iter().filter(|_| needs_settlements);
@@ -67,7 +67,7 @@ impl BalanceIndex {
             due: rows().map(|row| row.due_on).collect(),
             positions,
             scheduled: FenwickTree::new(rows().map(Row::principal_scheduled)),
-            paid_in_advance: FenwickTree::new(rows().map(paid_ahead)),
+            paid_in_advance: FenwickTree::new(rows().map(net_principal_paid)),
             settled: settlements.map(settlement_sums).collect(),
         }
     }
@@ -76,7 +76,7 @@ impl BalanceIndex {
     pub(super) fn update(&mut self, index: usize, row: &Row) {
         if let Some(position) = self.positions.get(index) {
             self.scheduled.set(*position, row.principal_scheduled());
-            self.paid_in_advance.set(*position, paid_ahead(row));
+            self.paid_in_advance.set(*position, net_principal_paid(row));
         }
     }
 
@@ -95,15 +95,17 @@ impl BalanceIndex {
         let owed = if self.as_of.is_some_and(|as_of| day < as_of) {
             sum_as_of(&self.actual, day)
         } else if self.as_of.is_some() {
-            self.planned_on(
+            self.planned_balance_on(
                 day,
-                self.paid_in_advance.total() - self.paid_in_advance.prefix_sum(self.due_by(day)),
+                self.paid_in_advance.total() - self.paid_in_advance.prefix_sum(self.count_due_by(day)),
             )
         } else {
-            self.planned_on(day, self.settled_after(day))
+            self.planned_balance_on(day, self.settled_principal_due_after(day))
         };
         let interest_base = match self.interest_on {
-            InterestOn::Schedule => owed.min(self.planned_on(day, self.settled_after(day))),
+            InterestOn::Schedule => {
+                owed.min(self.planned_balance_on(day, self.settled_principal_due_after(day)))
+            }
             InterestOn::Balance => owed,
         };
         debug_assert!(
@@ -114,29 +116,30 @@ impl BalanceIndex {
         interest_base
     }
 
-    fn due_by(&self, day: Day) -> usize {
+    /// Returns the number of rows that are due on or before a day.
+    fn count_due_by(&self, day: Day) -> usize {
         self.due.partition_point(|due_on| *due_on <= day)
     }
 
     /// Returns the amount drawn, less the principal due by a day, less the principal already repaid on later
     /// rows.
-    fn planned_on(&self, day: Day, repaid_of_later_rows: Money) -> Money {
-        sum_as_of(&self.drawn, day) - self.scheduled.prefix_sum(self.due_by(day)) - repaid_of_later_rows
+    fn planned_balance_on(&self, day: Day, repaid_of_later_rows: Money) -> Money {
+        sum_as_of(&self.drawn, day) - self.scheduled.prefix_sum(self.count_due_by(day)) - repaid_of_later_rows
     }
 
-    fn settled_after(&self, day: Day) -> Money {
+    fn settled_principal_due_after(&self, day: Day) -> Money {
         let settlement = self.settled.iter().rfind(|(on, _)| *on <= day);
-        settlement.map_or(Money::ZERO, |(_, sums)| sums.total() - sums.prefix_sum(self.due_by(day)))
+        settlement.map_or(Money::ZERO, |(_, sums)| sums.total() - sums.prefix_sum(self.count_due_by(day)))
     }
 }
 
 /// Returns the principal paid on a row, less any amount credited back.
-pub(super) fn paid_ahead(row: &Row) -> Money {
+pub(super) fn net_principal_paid(row: &Row) -> Money {
     row.principal_scheduled_paid() - row.credited_open()
 }
 
 /// Returns the principal of a row that an early settlement repaid. The list is sorted by row key.
-pub(super) fn settled(principal: &[(u32, Money)], key: u32) -> Money {
+pub(super) fn principal_settled_early(principal: &[(u32, Money)], key: u32) -> Money {
     let position = principal.binary_search_by_key(&key, |(key, _)| *key).ok();
     position.and_then(|position| principal.get(position)).map_or(Money::ZERO, |(_, principal)| *principal)
 }

@@ -210,7 +210,7 @@ impl LoanLifecycle<'_> {
         if row.kind != RowKind::Instalment || row.age(on) != Age::InAdvance {
             return;
         }
-        let interest = self.interest_to(index, on).max(row.paid.interest);
+        let interest = self.instalment_interest_to(index, on).max(row.paid.interest);
         match component {
             Component::Interest => {
                 if let Some(row) = self.rows.get_mut(index) {
@@ -249,7 +249,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns an instalment's interest on the actual balance, up to a date within or before its period.
-    pub(super) fn interest_to(&self, index: usize, on: Day) -> Money {
+    pub(super) fn instalment_interest_to(&self, index: usize, on: Day) -> Money {
         let Some(row) = self.rows.get(index) else { return Money::ZERO };
         let until = match self.contract.settlement_day {
             SettlementDay::Free | SettlementDay::BearsToNextDueDay => on,
@@ -257,25 +257,28 @@ impl LoanLifecycle<'_> {
         };
         if on < row.from {
             // A prepayment whose own day accrues interest has moved the period's start to tomorrow.
-            let is_moved =
-                self.contract.behaviour.prorates_moved_periods() && self.current(on) == Some(index);
-            let before =
-                if is_moved { row.interest_settled + self.interest_taken_over(index) } else { Money::ZERO };
-            return before + self.interest_left_by_previous(index, on);
+            let is_moved = self.contract.behaviour.prorates_moved_periods()
+                && self.current_instalment_index(on) == Some(index);
+            let before = if is_moved {
+                row.interest_settled + self.interest_from_earlier_periods(index)
+            } else {
+                Money::ZERO
+            };
+            return before + self.interest_carried_from_previous(index, on);
         }
-        let mut exact = self.interest_exact(index, until.min(row.due_on), Some(until));
+        let mut exact = self.exact_interest_until(index, until.min(row.due_on), Some(until));
         exact.include(self.deferred_interest(index).into());
         exact.round(self.contract) + row.interest_carried
     }
 
     /// Returns the index of the instalment whose period contains a date.
-    pub(super) fn current(&self, on: Day) -> Option<usize> {
+    pub(super) fn current_instalment_index(&self, on: Day) -> Option<usize> {
         self.rows.iter().position(|row| row.kind == RowKind::Instalment && row.due_on > on)
     }
 
     /// Returns the interest up to a date that the previous instalment did not include because it was paid
     /// early.
-    fn interest_left_by_previous(&self, index: usize, on: Day) -> Money {
+    fn interest_carried_from_previous(&self, index: usize, on: Day) -> Money {
         let Some(before) = self.instalments().take_while(|row_index| *row_index < index).last() else {
             return Money::ZERO;
         };
@@ -283,7 +286,7 @@ impl LoanLifecycle<'_> {
         if row.due_on <= on && self.event_behaviour.settles_past_instalments_as_billed() {
             return Money::ZERO;
         }
-        (self.interest_to(before, on) - row.due.interest).or_zero()
+        (self.instalment_interest_to(before, on) - row.due.interest).or_zero()
     }
 
     /// Returns the payoff amount on a date: amounts due, interest to date, all principal and all charges,
@@ -327,7 +330,7 @@ impl LoanLifecycle<'_> {
             } else if charges_full_period && on > row.from {
                 row.due.interest - row.waived.interest
             } else {
-                self.interest_to(row_index, on)
+                self.instalment_interest_to(row_index, on)
             };
             let borrower_share = accrued - self.subsidy_on(accrued, row_index, on);
             (row.key, (row.paid.interest - borrower_share).or_zero())
@@ -339,10 +342,12 @@ impl LoanLifecycle<'_> {
     /// instalment may have paid that of an earlier one, which a further draw then reopened and which billed
     /// it again.
     fn interest_paid_twice(&self, on: Day) -> Vec<(u32, Money)> {
-        let Some(current) = self.current(on).filter(|_| self.outstanding().principal.is_positive()) else {
+        let Some(current) =
+            self.current_instalment_index(on).filter(|_| self.outstanding().principal.is_positive())
+        else {
             return Vec::new();
         };
-        let mut duplicate = self.interest_paid_from(current) - self.interest_to(current, on);
+        let mut duplicate = self.interest_paid_from(current) - self.instalment_interest_to(current, on);
         let future = self.rows.iter().skip(current).rev().filter(|row| row.kind == RowKind::Instalment);
         let parts = future.map(|row| {
             let part = duplicate.min(row.paid.interest).or_zero();
@@ -385,7 +390,7 @@ impl LoanLifecycle<'_> {
     }
 
     fn owed_at_current_balance(&self, on: Day) -> Parts {
-        let (index, interest) = self.interest_of_settlement(on);
+        let (index, interest) = self.settlement_interest(on);
         let mut sum = Parts::ZERO;
         for (row_index, row) in self.rows.iter().enumerate() {
             let mut parts = row.outstanding();
@@ -407,20 +412,20 @@ impl LoanLifecycle<'_> {
 
     /// Returns the instalment whose period contains a date, and its unpaid interest up to that date.
     fn interest_to_date(&self, on: Day) -> (Option<usize>, Money) {
-        let Some(index) = self.current(on) else { return (None, Money::ZERO) };
+        let Some(index) = self.current_instalment_index(on) else { return (None, Money::ZERO) };
         let Some(row) = self.rows.get(index) else { return (None, Money::ZERO) };
         // Once an instalment is paid in advance, later instalments carry the interest for its remaining days.
         // Earlier behaviour versions charged that interest again.
         let is_carried_forward = self.contract.interest_on == InterestOn::Balance
             && self.contract.behaviour.bills_deferred_interest_once();
         let paid = if is_carried_forward { self.interest_paid_from(index) } else { row.paid.interest };
-        (Some(index), (self.interest_to(index, on) - paid).or_zero())
+        (Some(index), (self.instalment_interest_to(index, on) - paid).or_zero())
     }
 
     /// Returns the current instalment and the interest that settlement on a date collects from it. This is
     /// the interest to date or, if the product requires it, the interest for the whole period once that has
     /// started.
-    fn interest_of_settlement(&self, on: Day) -> (Option<usize>, Money) {
+    fn settlement_interest(&self, on: Day) -> (Option<usize>, Money) {
         let (current, to_date) = self.interest_to_date(on);
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
         let started =
@@ -458,9 +463,9 @@ impl LoanLifecycle<'_> {
                 if !remaining.is_positive() {
                     return Ok(Money::ZERO);
                 }
-                let advance = self.withdraw_advance(on);
+                let advance = self.withdraw_advance_payments(on);
                 let rest = self.prepay_principal(remaining, on, effect)?;
-                Ok(rest + self.restore_advance(&advance, effect))
+                Ok(rest + self.restore_advance_payments(&advance, effect))
             }
         }
     }
@@ -494,7 +499,7 @@ impl LoanLifecycle<'_> {
                 amount += refund;
             }
         }
-        let (current, interest) = self.interest_of_settlement(on);
+        let (current, interest) = self.settlement_interest(on);
         for (row_index, row) in self.rows.iter_mut().enumerate() {
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance && Some(row_index) != current
             {
@@ -524,9 +529,9 @@ impl LoanLifecycle<'_> {
     fn stop_interest_on_settled(&mut self, on: Day) {
         self.switch_bullet_to_daily();
         let is_fixed = self.is_interest_fixed();
-        let current = self.current(on);
+        let current = self.current_instalment_index(on);
         let current_accrued =
-            current.filter(|_| !is_fixed).map_or(Money::ZERO, |index| self.interest_to(index, on));
+            current.filter(|_| !is_fixed).map_or(Money::ZERO, |index| self.instalment_interest_to(index, on));
         for (row_index, row) in self.rows.iter_mut().enumerate() {
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
                 let row_accrued =
@@ -562,7 +567,9 @@ impl LoanLifecycle<'_> {
         };
         let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
         // The interest of earlier periods stays with the instalments.
-        let period_accrued = (self.interest_to(current, on) - self.interest_taken_over(current)).or_zero();
+        let period_accrued = (self.instalment_interest_to(current, on)
+            - self.interest_from_earlier_periods(current))
+        .or_zero();
         let interest = if keeps_accrued { interest.min(period_accrued) } else { interest };
         let subsidy = self.subsidy_on(interest, current, on);
         let interest = interest - subsidy;

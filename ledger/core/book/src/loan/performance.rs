@@ -20,7 +20,7 @@ type DueDateKey = (u32, Day, u16);
 
 /// Whether a loan is part of the portfolio.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Holding {
+pub(crate) enum PortfolioStatus {
     /// The borrower owes the bank something.
     Open,
     /// Nothing is owed: the loan is repaid or undrawn.
@@ -33,7 +33,7 @@ pub(crate) enum Holding {
 /// A loan's repayment performance at the start of a day.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LoanPerformance {
-    pub(crate) holding: Holding,
+    pub(crate) holding: PortfolioStatus,
     pub(crate) first_drawn_on: Option<Day>,
     pub(crate) drawn: Money,
     /// The outstanding principal or, for a loan that was written off, the principal lost.
@@ -67,15 +67,15 @@ fn principal_and_interest(parts: &Parts) -> Money {
 }
 
 impl LoanLifecycle<'_> {
-    fn holding(&self) -> Holding {
+    fn holding(&self) -> PortfolioStatus {
         if self.charged_off.is_some() || self.written_off_on.is_some() {
-            Holding::WrittenOff
+            PortfolioStatus::WrittenOff
         } else if self.sold.is_some() {
-            Holding::Sold
+            PortfolioStatus::Sold
         } else if self.outstanding().total().is_positive() {
-            Holding::Open
+            PortfolioStatus::Open
         } else {
-            Holding::Repaid
+            PortfolioStatus::Repaid
         }
     }
 
@@ -87,7 +87,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the principal and interest that the borrower was to pay from `first` up to, but excluding,
     /// `end`. Rescheduled arrears have been due before, so they do not count again.
-    fn first_due_between(&self, first: Day, end: Day) -> Money {
+    fn originally_due_between(&self, first: Day, end: Day) -> Money {
         let is_counted = |row: &&Row| row.kind != RowKind::Arrears && (first..end).contains(&row.due_on);
         self.rows.iter().filter(is_counted).map(|row| principal_and_interest(&row.due) - row.subsidised).sum()
     }
@@ -105,13 +105,16 @@ impl LoanLifecycle<'_> {
             self.written_off_on,
             self.sold.as_ref().map(|sold| sold.on),
         ];
-        let unpaid = || self.rows.iter().filter(|row| holding == Holding::Open && !row.is_settled());
+        let unpaid = || self.rows.iter().filter(|row| holding == PortfolioStatus::Open && !row.is_settled());
         let next_due_on = unpaid().map(|row| row.due_on).find(|due_on| *due_on >= as_of);
         let unpaid_on = |day: Day| -> Money {
             unpaid().filter(|row| row.due_on == day).map(|row| row.outstanding().total()).sum()
         };
-        let due_later =
-            if holding == Holding::Repaid { self.first_due_between(as_of, Day::MAX) } else { Money::ZERO };
+        let due_later = if holding == PortfolioStatus::Repaid {
+            self.originally_due_between(as_of, Day::MAX)
+        } else {
+            Money::ZERO
+        };
         LoanPerformance {
             holding,
             first_drawn_on: self.draws.first().map(|draw| draw.on),
@@ -123,7 +126,7 @@ impl LoanLifecycle<'_> {
             is_restructured,
             collected: principal_and_interest(self.charged_off.as_ref().map_or(&paid, |before| &before.paid)),
             paid: paid.total() + self.overpaid,
-            due: self.first_due_between(first, left_on.into_iter().flatten().fold(as_of, Day::min)),
+            due: self.originally_due_between(first, left_on.into_iter().flatten().fold(as_of, Day::min)),
             due_later,
         }
     }
@@ -186,7 +189,7 @@ impl Loans {
         accounts: &Accounts,
     ) -> Option<LoanPerformance> {
         let as_of = as_of.max(self.today());
-        let Some(mut run) = self.register.run(slot) else {
+        let Some(mut run) = self.register.compact_loan(slot) else {
             let loan = self.loan_at(slot, accounts);
             let lifecycle = loan.fold(&loan.events, as_of).ok()?;
             let state = LoanLifecycle { posting_behaviour: loan.behaviour, ..lifecycle };
@@ -197,7 +200,7 @@ impl Loans {
         let (compact, is_closed) = (run.compact, run.is_closed());
         let collected = compact.principal - compact.owed + compact.interest_paid;
         Some(LoanPerformance {
-            holding: if is_closed { Holding::Repaid } else { Holding::Open },
+            holding: if is_closed { PortfolioStatus::Repaid } else { PortfolioStatus::Open },
             first_drawn_on: Some(compact.disbursed_on),
             drawn: compact.principal,
             principal: compact.owed,

@@ -11,7 +11,7 @@ use super::control::{Position, Role};
 use super::lifecycle::{ChargedOff, LoanLifecycle};
 use super::money::{Money, Parts};
 use super::product::Product;
-use super::recognition::{Recognised, earned, fees_deferred, subsidised};
+use super::recognition::{RecognisedInterest, earned, fees_deferred, subsidised};
 use super::row::{Row, RowKind};
 use super::share::{self, split};
 use fen_terms::Day;
@@ -33,7 +33,7 @@ pub struct Classification {
 pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
     let days = state.days_past_due(as_of);
     let (class, stage) = (product.classes.class(days), product.classes.stage(days));
-    let (floor_class, floor_stage) = watch_floor(state, product, as_of);
+    let (floor_class, floor_stage) = best_class_and_stage_on_watch(state, product, as_of);
     Classification {
         days_past_due: days,
         class: class.max(floor_class),
@@ -44,7 +44,7 @@ pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Cla
 
 /// Returns the best class and stage that a loan may have. While it is on watch, it can be no better than the
 /// product allows or than it was before.
-fn watch_floor(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> (Class, u8) {
+fn best_class_and_stage_on_watch(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> (Class, u8) {
     let is_watched = watch_ends(state, product).is_some_and(|end| as_of < end);
     let Some(watched) = state.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
     let Watch { class, stage, .. } = product.watch.unwrap_or_default();
@@ -78,7 +78,7 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
     position[Role::Overpaid] = -state.overpaid;
     position[Role::Recovery] -= state.recovered;
     position[Role::Waived] += state.concessions.principal_expensed;
-    compensate(&mut position, product);
+    bill_loss_compensation(&mut position, product);
     if product.funders.is_empty() {
         // The bank holds the entire loan.
     } else if state.posting_behaviour.separates_funder_interest() {
@@ -99,8 +99,8 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
 
 fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let until = state.written_off_on.map_or(as_of, |day| day.min(as_of));
-    let interest: Vec<Recognised> = state.recognised_rows(&product.classes, until).collect();
-    let sum = |part: fn(&Recognised) -> Money| interest.iter().map(part).sum::<Money>();
+    let interest: Vec<RecognisedInterest> = state.recognised_rows(&product.classes, until).collect();
+    let sum = |part: fn(&RecognisedInterest) -> Money| interest.iter().map(part).sum::<Money>();
     let due: Parts = state.rows.iter().map(|row| row.due).sum();
     let waived: Parts = state.rows.iter().map(|row| row.waived).sum();
     let written_off: Parts = state.rows.iter().map(|row| row.written_off).sum();
@@ -147,7 +147,7 @@ fn charged_off(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
 }
 
 /// Bills the compensation provider for its share of the unrecovered loss.
-fn compensate(position: &mut Position, product: &Product) {
+fn bill_loss_compensation(position: &mut Position, product: &Product) {
     let Some(compensation) = &product.compensation else { return };
     let billed = compensation.of(position[Role::WrittenOff] + position[Role::Recovery]);
     position[Role::CompensationReceivable] = billed;

@@ -34,7 +34,7 @@ pub struct Pricing {
 }
 
 /// The number of units in one percent. Sums of rates are exact to twelve decimals.
-const UNITS: u64 = 1_000_000_000_000;
+const UNITS_PER_PERCENT: u64 = 1_000_000_000_000;
 
 /// A sum or difference of rates, in units of 10^-12 percentage points.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -42,7 +42,7 @@ pub struct Points(i128);
 
 impl Points {
     pub(crate) fn of(percent: Percent) -> Self {
-        let scaled = i128::from(percent.numerator()).saturating_mul(i128::from(UNITS));
+        let scaled = i128::from(percent.numerator()).saturating_mul(i128::from(UNITS_PER_PERCENT));
         Self(scaled.checked_div(i128::from(percent.denominator())).unwrap_or(0))
     }
 
@@ -56,7 +56,7 @@ impl Points {
 
     /// Converts to a rate, which is never negative. Returns `None` if it is too large.
     pub(crate) fn to_percent(self) -> Option<Percent> {
-        Percent::new(u64::try_from(self.0.max(0)).ok()?, UNITS)
+        Percent::new(u64::try_from(self.0.max(0)).ok()?, UNITS_PER_PERCENT)
     }
 }
 

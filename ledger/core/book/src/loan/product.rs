@@ -199,11 +199,11 @@ named! {
 
 /// Compares two percentages exactly.
 pub(super) fn exceeds(a: Percent, b: Percent) -> bool {
-    exceeds_by_days((a, 1), (b, 1))
+    exceeds_when_scaled((a, 1), (b, 1))
 }
 
 /// Compares two percentages exactly, each with a multiplier, such as the days in a year for a daily rate.
-fn exceeds_by_days((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> bool {
+fn exceeds_when_scaled((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> bool {
     // A percentage has a numerator below 10^19 and a denominator of at most 10^15. The product fits in 128
     // bits even when multiplied by the days in a year.
     let product = |a: u64, b: u64, days: u64| {
@@ -260,11 +260,14 @@ impl Product {
         let is_converted = band != rate.basis;
         let days = |basis| if is_converted && basis == RateBasis::Daily { day_count.year_days() } else { 1 };
         let (rate_days, band_days) = (days(rate.basis), days(band));
-        self.rate.min.is_some_and(|min| exceeds_by_days((min, band_days), (rate.percent, rate_days)))
-            || self.rate.max.is_some_and(|max| exceeds_by_days((rate.percent, rate_days), (max, band_days)))
+        self.rate.min.is_some_and(|min| exceeds_when_scaled((min, band_days), (rate.percent, rate_days)))
+            || self
+                .rate
+                .max
+                .is_some_and(|max| exceeds_when_scaled((rate.percent, rate_days), (max, band_days)))
     }
 
-    pub(super) fn is_periods_outside(&self, periods: u16) -> bool {
+    pub(super) fn is_period_count_outside_band(&self, periods: u16) -> bool {
         self.periods.is_below(periods) || self.periods.is_above(periods)
     }
 
@@ -355,7 +358,7 @@ impl Product {
             return Ok(Timing::Dates { due_dates: due_dates.clone(), period });
         }
         let periods = product.periods.or(loan_terms.periods).ok_or(LoanStatus::TermMissing)?;
-        if self.is_periods_outside(periods) {
+        if self.is_period_count_outside_band(periods) {
             return Err(LoanStatus::PeriodsOutsideProduct);
         }
         let first_due_on = merge_term(product.first_due_on, loan_terms.first_due_on)?;

@@ -127,7 +127,10 @@ impl Product {
             ),
             (terms.rate.is_some_and(is_daily_above_hundred), Status::RateTooLarge),
             (terms.rate.is_some_and(|rate| self.is_outside_band(rate, day_count)), Status::RateOutsideBand),
-            (terms.periods.is_some_and(|count| self.is_periods_outside(count)), Status::PeriodsOutsideBand),
+            (
+                terms.periods.is_some_and(|count| self.is_period_count_outside_band(count)),
+                Status::PeriodsOutsideBand,
+            ),
             (is_unit_zero, Status::RoundingUnitMustNotBeZero),
             (is_grace_too_long, Status::GraceTooLong),
             (

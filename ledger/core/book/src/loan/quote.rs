@@ -62,7 +62,7 @@ impl Loans {
         if self.register.slot_of(id).is_some_and(|slot| self.repricing_due(slot, accounts).is_some()) {
             self.add_repricings(&mut loan, on);
         }
-        let state = loan.fold(&loan.events, on)?.before_event_under(self.behaviour);
+        let state = loan.fold(&loan.events, on)?.with_event_behaviour(self.behaviour);
         if state.written_off_on.is_some() {
             return Err(LoanStatus::LoanWrittenOff);
         }

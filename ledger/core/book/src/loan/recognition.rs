@@ -7,25 +7,25 @@ use super::row::Row;
 use fen_terms::Day;
 
 /// The recognised interest of a row, and the parts of it that are unpaid, waived and written off.
-pub(super) struct Recognised {
+pub(super) struct RecognisedInterest {
     pub(super) earned: Money,
     pub(super) unpaid: Money,
     pub(super) waived: Money,
     pub(super) written_off: Money,
 }
 
-/// See [`Recognised`].
-pub(super) fn recognised(row: &Row, until: Day) -> Recognised {
+/// See [`RecognisedInterest`].
+pub(super) fn recognised(row: &Row, until: Day) -> RecognisedInterest {
     let (paid, waived) = (row.paid.interest, row.waived.interest);
     if row.due_on <= until {
-        Recognised {
+        RecognisedInterest {
             earned: row.due.interest,
             unpaid: row.outstanding().interest,
             waived,
             written_off: row.written_off.interest,
         }
     } else {
-        Recognised { earned: paid + waived, unpaid: Money::ZERO, waived, written_off: Money::ZERO }
+        RecognisedInterest { earned: paid + waived, unpaid: Money::ZERO, waived, written_off: Money::ZERO }
     }
 }
 

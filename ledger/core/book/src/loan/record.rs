@@ -63,6 +63,6 @@ impl Loan {
 
     /// Folds some or all of the loan's events, each under its own behaviour version.
     pub(crate) fn fold(&self, events: &[Event], as_of: Day) -> Result<LoanLifecycle<'_>, LoanStatus> {
-        LoanLifecycle::fold_under(&self.contract, events, &self.event_behaviours, as_of)
+        LoanLifecycle::fold_with_behaviours(&self.contract, events, &self.event_behaviours, as_of)
     }
 }

@@ -1,7 +1,7 @@
 //! Calculates the amounts due on each instalment from the outstanding balance: the schedule of the draws, and
 //! how payments change it.
 
-use super::accrual::{self, Exact};
+use super::accrual::{self, ExactInterest};
 use super::contract::InterestOn;
 use super::conversion::{from_terms, to_terms};
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
@@ -25,17 +25,17 @@ impl LoanLifecycle<'_> {
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
         let starts_schedule = is_first || self.has_ended(on);
-        self.cap_past_levels(on, starts_schedule);
+        self.cap_past_instalment_amounts(on, starts_schedule);
         if starts_schedule && !is_first {
             self.fix_subsidies_before_grace_changes(on);
             self.begin_schedule();
-            self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
+            self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         }
         if starts_schedule {
             self.roll_due_dates(on)?;
         } else {
             self.switch_bullet_to_daily();
-            self.close_fixed_interest(on);
+            self.freeze_accrued_fixed_interest(on);
         }
         let before = if starts_schedule { Vec::new() } else { self.plan()? };
         self.draws.push(Draw { on, amount: to_terms(amount) });
@@ -48,7 +48,7 @@ impl LoanLifecycle<'_> {
         let first_affected = past.saturating_sub(self.schedule_start().instalments);
         let offset = self.instalments_before_bullet();
         let current = self.first_due_after(on);
-        let deferred_before = self.planned_with_deferred(current);
+        let deferred_before = self.planned_interest_of_billing_row(current);
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
             if ordinal >= first_affected {
@@ -56,18 +56,21 @@ impl LoanLifecycle<'_> {
             }
         }
         self.preserve_paid_principal();
-        self.level_last();
+        self.raise_last_instalment_level();
         self.add_down_payments(&before, &after);
         self.sort_rows();
         self.assign_spans(self.first_due_after(on))?;
-        self.spread_deferred_interest(current, self.planned_with_deferred(current) - deferred_before);
+        self.spread_deferred_interest(
+            current,
+            self.planned_interest_of_billing_row(current) - deferred_before,
+        );
         self.movements.push((on, -amount));
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
-            self.reprice(past, self.as_of_for_plan());
+            self.reprice(past, self.actual_balance_cutoff());
         } else if !starts_schedule && !self.changed_periods.is_empty() && !self.is_interest_fixed() {
             // The plan charges every listed period in full.
-            self.reprice(self.first_due_after(on), self.as_of_for_plan());
+            self.reprice(self.first_due_after(on), self.actual_balance_cutoff());
         }
         self.apply_instalment_fees(on);
         if self.contract.interest_on == InterestOn::Balance {
@@ -83,7 +86,9 @@ impl LoanLifecycle<'_> {
             return;
         }
         let follows_schedule = self.contract.interest_on == InterestOn::Schedule && !self.is_interest_fixed();
-        let Some(row) = self.current(on).and_then(|index| self.rows.get_mut(index)) else { return };
+        let Some(row) = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index)) else {
+            return;
+        };
         self.fixed_subsidies.remove(&row.key);
         if follows_schedule && row.from < on {
             (row.from, row.interest_settled) = (on, row.due.interest - row.interest_carried);
@@ -92,7 +97,7 @@ impl LoanLifecycle<'_> {
 
     /// Lowers the level of each past instalment to what it billed. One that was below its level, because
     /// little principal was left, would otherwise take principal of a new draw.
-    fn cap_past_levels(&mut self, on: Day, starts_schedule: bool) {
+    fn cap_past_instalment_amounts(&mut self, on: Day, starts_schedule: bool) {
         if !self.event_behaviour.keeps_past_days_when_drawing() {
             return;
         }
@@ -119,11 +124,11 @@ impl LoanLifecycle<'_> {
 
     /// Sets aside the fixed interest that the current period has accrued by a day, so that interest added to
     /// the period accrues only over its remaining days.
-    fn close_fixed_interest(&mut self, on: Day) {
+    fn freeze_accrued_fixed_interest(&mut self, on: Day) {
         if !self.is_interest_fixed() || !self.event_behaviour.keeps_past_days_when_drawing() {
             return;
         }
-        let row = self.current(on).and_then(|index| self.rows.get_mut(index));
+        let row = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
         if let Some(row) = row.filter(|row| row.from < on) {
             let [accrued, total] = [on, row.due_on]
                 .map(|until| accrual::round(self.contract, &prorated_planned_interest(row, until)));
@@ -182,7 +187,7 @@ impl LoanLifecycle<'_> {
         if self.contract.holidays.is_some() {
             let terms = Terms { disbursed_on: on, ..self.terms.clone() };
             let spans = spans(&terms).map_err(LoanStatus::Terms)?;
-            let due_dates = self.rolled_all(spans.iter().map(|span| span.due), on);
+            let due_dates = self.rolled_due_dates(spans.iter().map(|span| span.due), on);
             self.terms.timing = Timing::Dates { due_dates, period: self.period() };
         }
         Ok(())
@@ -225,14 +230,14 @@ impl LoanLifecycle<'_> {
         let includes_due_day_draws = self.terms.later_draws == LaterDraws::WholeTerm
             && self.contract.behaviour.includes_draws_of_due_days();
         if includes_due_day_draws {
-            Self::plan_draws_of_due_days(&terms, &mut planned)?;
+            Self::plan_draws_on_due_dates(&terms, &mut planned)?;
         }
         Ok(planned)
     }
 
     /// A further draw on a due date accrues interest from that date, but is included in the principal of that
     /// day's instalment as if it had been drawn the day before.
-    fn plan_draws_of_due_days(terms: &Terms, planned: &mut [Instalment]) -> Result<(), LoanStatus> {
+    fn plan_draws_on_due_dates(terms: &Terms, planned: &mut [Instalment]) -> Result<(), LoanStatus> {
         let is_instalment = |row: &Instalment| row.kind == fen_terms::RowKind::Instalment;
         let is_due = |on: Day| planned.iter().any(|row| is_instalment(row) && row.due == on);
         let mut before = terms.clone();
@@ -276,7 +281,7 @@ impl LoanLifecycle<'_> {
 
     /// Raises the last level instalment to the amount of the previous one if it is planned smaller. It owes
     /// the remainder, whatever that turns out to be.
-    fn level_last(&mut self) {
+    fn raise_last_instalment_level(&mut self) {
         let indices: Vec<usize> = self.instalments().collect();
         let [.., before, last] = indices.as_slice() else { return };
         let before = self.rows.get(*before).map(|row| row.level);
@@ -325,7 +330,7 @@ impl LoanLifecycle<'_> {
 
     /// Makes the instalments due before a day final. Only interest on the balance needs this, because it is
     /// recalculated from the first instalment after every event.
-    pub(super) fn fix_instalments_before(&mut self, day: Day) {
+    pub(super) fn finalise_instalments_before(&mut self, day: Day) {
         if self.contract.interest_on == InterestOn::Balance && self.event_behaviour.fixes_billed_instalments()
         {
             self.billed_before = self.billed_before.max(Some(day));
@@ -354,16 +359,16 @@ impl LoanLifecycle<'_> {
         let next = indices.get(final_count).and_then(|index| self.rows.get(*index));
         let next = next.filter(|_| final_count > 0 && first <= final_count);
         let mut carried = next.map_or(Money::ZERO, |row| row.interest_carried);
-        let mut withheld = Exact::default();
+        let mut withheld = ExactInterest::default();
         let honours_grace = self.event_behaviour.honours_interest_grace();
         let mut owed = BalanceIndex::new(self, as_of);
         for (ordinal, index) in indices.iter().enumerate().skip(first) {
-            let mut exact = self.interest_exact_of(*index, ordinal, &owed);
+            let mut exact = self.exact_period_interest(*index, ordinal, &owed);
             let is_first = honours_grace && ordinal == first.max(final_count);
-            exact.include(if is_first { self.deferred_exact(*index, as_of) } else { withheld });
+            exact.include(if is_first { self.exact_deferred_interest(*index, as_of) } else { withheld });
             let is_withheld = self.defers_interest(ordinal);
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
-            withheld = if is_withheld { exact } else { Exact::default() };
+            withheld = if is_withheld { exact } else { ExactInterest::default() };
             paid_later -= paid(self, index);
             if ordinal < final_count {
                 assigned += scheduled(self, index);
@@ -378,7 +383,7 @@ impl LoanLifecycle<'_> {
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             if honours_grace && is_withheld {
                 // An advance payment has billed part of the deferred interest.
-                withheld = withheld.less(row.due.interest);
+                withheld = withheld.saturating_sub(row.due.interest);
             }
             assigned += principal;
             owed.update(*index, row);
@@ -418,11 +423,11 @@ impl LoanLifecycle<'_> {
         self.rows.iter().filter(is_non_instalment).map(Row::principal_scheduled).sum()
     }
 
-    fn interest_exact_of(&self, index: usize, ordinal: usize, owed: &BalanceIndex) -> Exact {
+    fn exact_period_interest(&self, index: usize, ordinal: usize, owed: &BalanceIndex) -> ExactInterest {
         if self.is_interest_free(ordinal) {
-            return Exact::default();
+            return ExactInterest::default();
         }
-        let Some(row) = self.rows.get(index) else { return Exact::default() };
+        let Some(row) = self.rows.get(index) else { return ExactInterest::default() };
         let intervals = owed.intervals(row.from, row.due_on);
         self.interest_over(
             row,
@@ -432,9 +437,9 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns an instalment's exact interest from its first accrual day up to `until`.
-    pub(super) fn interest_exact(&self, index: usize, until: Day, as_of: Option<Day>) -> Exact {
+    pub(super) fn exact_interest_until(&self, index: usize, until: Day, as_of: Option<Day>) -> ExactInterest {
         let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else {
-            return Exact::default();
+            return ExactInterest::default();
         };
         let intervals = self.intervals(row.from, until, as_of).into_iter();
         self.interest_over(
@@ -450,10 +455,10 @@ impl LoanLifecycle<'_> {
         row: &Row,
         until: Day,
         intervals: impl Iterator<Item = (Day, Day, Money)>,
-    ) -> Exact {
-        let mut exact = Exact::from(row.interest_settled);
+    ) -> ExactInterest {
+        let mut exact = ExactInterest::from(row.interest_settled);
         if self.is_interest_fixed() {
-            exact.include(Exact::from(prorated_planned_interest(row, until)));
+            exact.include(ExactInterest::from(prorated_planned_interest(row, until)));
             return exact;
         }
         let Some(span) = &row.span else { return exact };
@@ -469,9 +474,9 @@ impl LoanLifecycle<'_> {
     /// schedule, principal paid late accrues penalty interest instead, so the balance is capped at the
     /// planned one. Principal paid early accrues nothing.
     pub(super) fn accruing_balance_on(&self, day: Day, as_of: Option<Day>) -> Money {
-        let owed = self.owed_on(day, as_of);
+        let owed = self.principal_owed_on(day, as_of);
         match self.contract.interest_on {
-            InterestOn::Schedule => owed.min(self.owed_on(day, None)),
+            InterestOn::Schedule => owed.min(self.principal_owed_on(day, None)),
             InterestOn::Balance => owed,
         }
     }
@@ -496,7 +501,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the principal owed at the end of a day: the actual balance before `as_of`, and from then on
     /// the planned balance, with overdue amounts treated as paid.
-    fn owed_on(&self, day: Day, as_of: Option<Day>) -> Money {
+    fn principal_owed_on(&self, day: Day, as_of: Option<Day>) -> Money {
         if as_of.is_some_and(|as_of| day < as_of) {
             let moved = self.movements.iter().filter(|(from, _)| *from <= day).map(|(_, amount)| *amount);
             return -moved.sum::<Money>();
@@ -504,11 +509,12 @@ impl LoanLifecycle<'_> {
         let drawn: Money =
             self.draws.iter().filter(|draw| draw.on <= day).map(|draw| from_terms(draw.amount)).sum();
         let settlement = self.settlements.iter().rfind(|(on, _)| *on <= day);
-        let settled =
-            |key: u32| settlement.map_or(Money::ZERO, |(_, principal)| owed::settled(principal, key));
+        let settled = |key: u32| {
+            settlement.map_or(Money::ZERO, |(_, principal)| owed::principal_settled_early(principal, key))
+        };
         let repaid = self.rows.iter().map(|row| match (row.due_on <= day, as_of) {
             (true, _) => row.principal_scheduled(),
-            (false, Some(_)) => owed::paid_ahead(row),
+            (false, Some(_)) => owed::net_principal_paid(row),
             (false, None) => settled(row.key),
         });
         drawn - repaid.sum::<Money>()
@@ -563,7 +569,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn as_of_for_plan(&self) -> Option<Day> {
+    /// Returns the day before which interest uses the actual balance, or `None` if it follows the schedule.
+    pub(super) fn actual_balance_cutoff(&self) -> Option<Day> {
         match self.contract.interest_on {
             InterestOn::Schedule => None,
             InterestOn::Balance => Some(self.penalties_accrued_to),

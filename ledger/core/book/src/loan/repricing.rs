@@ -62,13 +62,13 @@ impl<'a> RatePath<'a> {
         Self { product, terms, changes }
     }
 
-    fn announced_on(&self, day: Day) -> Option<Percent> {
+    fn announced_rate_on(&self, day: Day) -> Option<Percent> {
         self.changes.iter().rfind(|(from, _)| *from <= day).map(|(_, rate)| *rate)
     }
 
     /// Returns the reference rate on a day, if the loan's rate floats.
     pub(crate) fn reference_on(&self, day: Day) -> Option<Percent> {
-        self.product.pricing.floating.map(|own| self.announced_on(day).unwrap_or(own.reference))
+        self.product.pricing.floating.map(|own| self.announced_rate_on(day).unwrap_or(own.reference))
     }
 
     /// Returns the margin of a floating rate: the rate that was last agreed, less the reference at that time.
@@ -83,7 +83,7 @@ impl<'a> RatePath<'a> {
 
     /// Returns the rate that the product prescribes on a day.
     pub(crate) fn rate_on(&self, day: Day, events: &[Event]) -> Option<Percent> {
-        let announced = self.announced_on(day)?;
+        let announced = self.announced_rate_on(day)?;
         let percent = match self.margin(events) {
             Some(margin) => Points::of(announced).plus(margin).to_percent()?,
             None => announced,

@@ -27,7 +27,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the index of the first instalment still to be paid as scheduled. One due on that day counts if
     /// it is unpaid.
-    fn first_open_on(&self, on: Day) -> usize {
+    fn first_open_instalment_on(&self, on: Day) -> usize {
         let is_past = |(ordinal, row): &(usize, &Row)| {
             let open = row.outstanding();
             let is_billed = self.event_behaviour.keeps_closed_periods_closed()
@@ -57,8 +57,11 @@ impl LoanLifecycle<'_> {
         if to == from && self.event_behaviour.ignores_unchanged_terms() {
             return Ok(());
         }
-        let moved =
-            old.iter().skip(first).enumerate().map(|(count, day)| self.shifted(to, *day, from, count));
+        let moved = old
+            .iter()
+            .skip(first)
+            .enumerate()
+            .map(|(count, day)| self.shifted_due_date(to, *day, from, count));
         let moved: Vec<Day> = moved.collect::<Option<_>>().ok_or(LoanStatus::DueDateOutOfRange)?;
         let mut start = before;
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
@@ -82,7 +85,7 @@ impl LoanLifecycle<'_> {
             }
             start = start.max(too_early);
         }
-        let moved = self.rolled_all(moved.into_iter(), start);
+        let moved = self.rolled_due_dates(moved.into_iter(), start);
         if keeps_past && is_past {
             // A schedule has one bullet, so that of an earlier schedule cannot join the current one.
             if self.terms.amortisation == Amortisation::Bullet && moved.len() > 1 {
@@ -94,7 +97,7 @@ impl LoanLifecycle<'_> {
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
             self.keep_settled_interest(on);
         } else if keeps_past && (from == on || moved.first() == Some(&on)) {
-            self.keep_cost_of_past_days(first, on);
+            self.freeze_interest_to_date(first, on);
         }
         self.move_instalments(first, &old, &moved)
     }
@@ -102,21 +105,21 @@ impl LoanLifecycle<'_> {
     /// Fixes the interest up to today of an instalment whose due date moves from or to today. If principal was
     /// paid in advance, a due instalment bills those days on the scheduled principal, while a settlement
     /// charges a future one on the lower actual principal. The move must not switch between the two.
-    fn keep_cost_of_past_days(&mut self, ordinal: usize, on: Day) {
+    fn freeze_interest_to_date(&mut self, ordinal: usize, on: Day) {
         let Some(index) = self.instalments().nth(ordinal) else { return };
         let [scheduled, actual] =
-            [None, Some(on)].map(|as_of| self.interest_exact(index, on, as_of).round(self.contract));
-        let follows_schedule = self.as_of_for_plan().is_none();
+            [None, Some(on)].map(|as_of| self.exact_interest_until(index, on, as_of).round(self.contract));
+        let follows_schedule = self.actual_balance_cutoff().is_none();
         if follows_schedule && actual < scheduled {
             let is_billed = self.rows.get(index).is_some_and(|row| row.due_on == on);
-            self.close_accrued_days(index, on, if is_billed { scheduled } else { actual });
+            self.freeze_interest_before(index, on, if is_billed { scheduled } else { actual });
         }
     }
 
     /// Fixes the interest and subsidy that an early settlement charged for the current period, which would
     /// otherwise be prorated again.
     fn keep_settled_interest(&mut self, on: Day) {
-        let Some(index) = self.current(on) else { return };
+        let Some(index) = self.current_instalment_index(on) else { return };
         let Some(row) = self.rows.get_mut(index) else { return };
         // Deferred interest can have raised the instalment above its level.
         if let Level::Total(total) = row.level {
@@ -124,8 +127,8 @@ impl LoanLifecycle<'_> {
         }
         let (charged, is_started) = (row.due.interest - row.interest_carried, row.from < on);
         self.fixed_subsidies.insert(row.key, row.subsidised);
-        if is_started && self.as_of_for_plan().is_none() && !self.is_interest_fixed() {
-            self.close_accrued_days(index, on, charged);
+        if is_started && self.actual_balance_cutoff().is_none() && !self.is_interest_fixed() {
+            self.freeze_interest_before(index, on, charged);
         }
     }
 
@@ -136,18 +139,22 @@ impl LoanLifecycle<'_> {
             && !self.is_settled_early
             && !self.is_interest_fixed()
             && self.outstanding().principal.is_zero();
-        let current = self.current(on).filter(|_| is_repaid && self.event_behaviour.keeps_settlement_final());
+        let current = self
+            .current_instalment_index(on)
+            .filter(|_| is_repaid && self.event_behaviour.keeps_settlement_final());
         let Some(index) = current else { return };
         // Today accrues only if it is the day of the last repayment, and the product charges that day.
         let until = self.movements.iter().map(|(day, _)| *day).fold(on, Day::max);
         if self.rows.get(index).is_some_and(|row| row.from < until) {
-            let accrued = (self.interest_to(index, on) - self.interest_taken_over(index)).or_zero();
-            self.close_accrued_days(index, until, accrued);
+            let accrued = (self.instalment_interest_to(index, on)
+                - self.interest_from_earlier_periods(index))
+            .or_zero();
+            self.freeze_interest_before(index, until, accrued);
         }
     }
 
     /// Fixes the interest of an instalment's days before `until`, the day on which accrual restarts.
-    pub(super) fn close_accrued_days(&mut self, index: usize, until: Day, interest: Money) {
+    pub(super) fn freeze_interest_before(&mut self, index: usize, until: Day, interest: Money) {
         let Some(row) = self.rows.get_mut(index) else { return };
         self.accrued_since.entry(row.key).or_insert(row.from);
         (row.from, row.interest_settled) = (until.min(row.due_on), interest);
@@ -161,7 +168,7 @@ impl LoanLifecycle<'_> {
         let Some((key, from, days_before)) = row.map(|row| (row.key, row.due_on, row.planned_days())) else {
             return Ok(());
         };
-        self.remember_period(from);
+        self.record_period_ending_on(from);
         if prorates {
             if !self.is_settled_early {
                 self.fixed_subsidies.remove(&key);
@@ -183,15 +190,15 @@ impl LoanLifecycle<'_> {
             for (key, days_before) in irregular.into_iter().chain([(key, days_before)]) {
                 self.prorate_fixed_interest(key, days_before);
             }
-            self.pass_on_accrual_start(first);
+            self.move_accrual_start_to_next(first);
         }
-        self.reprice(first, self.as_of_for_plan());
+        self.reprice(first, self.actual_balance_cutoff());
         Ok(())
     }
 
     /// If an instalment is now due on a day that an earlier event has already charged, the next period starts
     /// after that day.
-    fn pass_on_accrual_start(&mut self, ordinal: usize) {
+    fn move_accrual_start_to_next(&mut self, ordinal: usize) {
         let index = self.instalments().nth(ordinal);
         let row = index.and_then(|index| self.rows.get_mut(index));
         if let Some(row) = row.filter(|row| row.from > row.due_on) {
@@ -211,7 +218,7 @@ impl LoanLifecycle<'_> {
         row.replan_interest(accrual::round(self.contract, &exact));
     }
 
-    fn shifted(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
+    fn shifted_due_date(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
         match self.period() {
             Some(period) => to.plus_periods(period, u32::try_from(count).ok()?),
             None => to.plus_days(i64::from(old_first.days_until(old))),
@@ -249,7 +256,7 @@ impl LoanLifecycle<'_> {
         self.terms.rate = rate;
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
             // Only a further draw accrues at the new rate.
-            let current = self.current(on).and_then(|index| self.rows.get(index));
+            let current = self.current_instalment_index(on).and_then(|index| self.rows.get(index));
             self.fixed_subsidies.extend(current.map(|row| (row.key, row.subsidised)));
             return Ok(());
         }
@@ -258,9 +265,9 @@ impl LoanLifecycle<'_> {
         if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet {
             self.recalculate_flat_interest(first);
         } else {
-            self.solve_levels(first, rate)?;
+            self.solve_instalment_levels(first, rate)?;
         }
-        self.reprice(first, self.as_of_for_plan());
+        self.reprice(first, self.actual_balance_cutoff());
         Ok(())
     }
 
@@ -311,7 +318,7 @@ impl LoanLifecycle<'_> {
         {
             return self.change_term(periods, on);
         }
-        let first = self.first_open_on(on);
+        let first = self.first_open_instalment_on(on);
         let target_count = self.schedule_start().instalments.saturating_add(usize::from(periods));
         if target_count <= first {
             return Err(LoanStatus::PeriodsMustExceedPast);
@@ -332,23 +339,23 @@ impl LoanLifecycle<'_> {
         let mut due_dates = self.due_dates();
         let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let (anchor_index, anchor) =
-            self.anchor(&due_dates, period).ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
+            self.anchor_due_date(&due_dates, period).ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
         while due_dates.len() < target_count {
             let count = u32::try_from(due_dates.len().saturating_sub(anchor_index)).unwrap_or(u32::MAX);
             let due_on = anchor.plus_periods(period, count).ok_or(LoanStatus::DueDateOutOfRange)?;
-            due_dates.push(self.rolled_after(due_on, due_dates.last().copied().unwrap_or(anchor)));
+            due_dates.push(self.rolled_due_date_after(due_on, due_dates.last().copied().unwrap_or(anchor)));
         }
         due_dates.truncate(target_count);
         self.resize_rows(&indices, &due_dates)?;
         let billed = self.fixed_interest_due_on(first, on);
         self.set_due_dates(due_dates, first)?;
-        self.solve_levels(first, self.terms.rate)?;
+        self.solve_instalment_levels(first, self.terms.rate)?;
         let index = self.instalments().nth(first);
         if let Some((row, (from, interest))) = index.and_then(|index| self.rows.get_mut(index)).zip(billed) {
             row.planned_from = from;
             row.replan_interest(interest);
         }
-        self.reprice(first, self.as_of_for_plan());
+        self.reprice(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
     }
@@ -389,7 +396,7 @@ impl LoanLifecycle<'_> {
         if (old_due_on == on) != (due_on == on)
             && self.event_behaviour.keeps_past_days_when_moving_due_dates()
         {
-            self.keep_cost_of_past_days(first, on);
+            self.freeze_interest_to_date(first, on);
         }
         let last = indices.last().and_then(|index| self.rows.get_mut(*index));
         let last = last.ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
@@ -416,16 +423,16 @@ impl LoanLifecycle<'_> {
             self.terms.timing = Timing::Dates { due_dates: due_dates.collect(), period: Some(period) };
             self.sort_rows();
             self.assign_spans(first)?;
-            self.solve_levels(first, self.terms.rate)?;
+            self.solve_instalment_levels(first, self.terms.rate)?;
         }
-        self.reprice(first, self.as_of_for_plan());
+        self.reprice(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
     }
 
     /// Returns the index and date of the due date from which all later ones follow at whole periods. This is
     /// the first due date unless some were shifted.
-    fn anchor(&self, due_dates: &[Day], period: Period) -> Option<(usize, Day)> {
+    fn anchor_due_date(&self, due_dates: &[Day], period: Period) -> Option<(usize, Day)> {
         let due_dates = || due_dates.iter().enumerate();
         let mut anchors =
             due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
@@ -465,7 +472,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Solves the levels of the instalments from index `first` for the principal that they must repay.
-    pub(super) fn solve_levels(&mut self, first: usize, rate: Rate) -> Result<(), LoanStatus> {
+    pub(super) fn solve_instalment_levels(&mut self, first: usize, rate: Rate) -> Result<(), LoanStatus> {
         let indices: Vec<usize> = self.instalments().skip(first).collect();
         let before: Money = (self.instalments().take(first))
             .filter_map(|index| self.rows.get(index))
@@ -489,7 +496,7 @@ impl LoanLifecycle<'_> {
             principal: to_terms(principal),
             rate,
             timing: Timing::Dates { due_dates: due_dates.collect(), period: self.period() },
-            disbursed_on: self.planned_from(start),
+            disbursed_on: self.schedule_start_from_row(start),
             down_payment: None,
             grace,
             disbursements: Vec::new(),
@@ -502,10 +509,10 @@ impl LoanLifecycle<'_> {
             && !self.is_interest_fixed()
             && grace == Grace { principal: grace.principal, ..Grace::default() };
         let levelled = indices.get(usize::from(grace.principal)..).unwrap_or_default();
-        let level = if is_solved { self.solve_level(levelled, principal, None) } else { None };
+        let level = if is_solved { self.solve_level_payment(levelled, principal, None) } else { None };
         // An instalment that was paid beyond the new level keeps its own level; the others are solved without
         // it.
-        let level = level.and_then(|level| self.solve_level(levelled, principal, Some(level)));
+        let level = level.and_then(|level| self.solve_level_payment(levelled, principal, Some(level)));
         for (ordinal, (index, planned)) in indices.iter().zip(&planned.instalments).enumerate() {
             let is_level = is_equal && ordinal >= usize::from(grace.principal);
             let Some(row) = self.rows.get_mut(*index) else { continue };
@@ -529,7 +536,7 @@ impl LoanLifecycle<'_> {
     /// Returns the start date of a schedule that begins with this instalment. The schedule spans at least one
     /// day, even if a prepayment has covered the interest up to the due date; earlier behaviour versions
     /// reject that case.
-    fn planned_from(&self, first: &Row) -> Day {
+    fn schedule_start_from_row(&self, first: &Row) -> Day {
         let day_before_due = first
             .due_on
             .plus_days(-1)
@@ -540,8 +547,13 @@ impl LoanLifecycle<'_> {
     /// Returns the level that repays these instalments' principal, given the interest that their periods
     /// actually accrue: during the first period the rate may have changed or principal may have been repaid
     /// early. Instalments that stay unchanged count with their scheduled principal.
-    fn solve_level(&self, indices: &[usize], principal: Money, new_level: Option<Money>) -> Option<Money> {
-        let as_of = self.as_of_for_plan();
+    fn solve_level_payment(
+        &self,
+        indices: &[usize],
+        principal: Money,
+        new_level: Option<Money>,
+    ) -> Option<Money> {
+        let as_of = self.actual_balance_cutoff();
         let rows = || indices.iter().filter_map(|index| Some((*index, self.rows.get(*index)?)));
         let is_unchanged = |(_, row): &(usize, &Row)| is_unchanged(row, new_level);
         let unchanged_principal: Money =
@@ -549,12 +561,12 @@ impl LoanLifecycle<'_> {
         let carried = rows().next().map_or(Money::ZERO, |(_, row)| row.interest_carried);
         let mut owed = super::rational::exact(principal - unchanged_principal + carried);
         for (index, row) in rows().take_while(is_unchanged) {
-            owed += self.interest_exact(index, row.due_on, as_of).to_rational()
+            owed += self.exact_interest_until(index, row.due_on, as_of).to_rational()
                 - super::rational::exact(row.due.interest);
         }
         let mut open = rows().filter(|row| !is_unchanged(row));
         let (index, first) = open.next()?;
-        owed += self.interest_exact(index, first.due_on, as_of).to_rational();
+        owed += self.exact_interest_until(index, first.due_on, as_of).to_rational();
         let later: Option<Vec<Factor>> = open
             .map(|(_, row)| {
                 let accruing = accrual::accruing(self.contract, self.rate_on(row.from));
@@ -574,12 +586,12 @@ impl LoanLifecycle<'_> {
             // A bullet loan's interest is fixed for its principal, so fix it again for the remaining
             // principal.
             Prepayment::ShortenTerm if self.terms.amortisation == Amortisation::Bullet => {
-                self.solve_levels(first, self.rate_on(on))?;
+                self.solve_instalment_levels(first, self.rate_on(on))?;
             }
-            Prepayment::SmallerInstalments => self.solve_levels(first, self.rate_on(on))?,
+            Prepayment::SmallerInstalments => self.solve_instalment_levels(first, self.rate_on(on))?,
             Prepayment::ShortenTerm | Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {}
         }
-        self.reprice(first, self.as_of_for_plan());
+        self.reprice(first, self.actual_balance_cutoff());
         let in_grace = self.rows_in_grace();
         let is_removable =
             |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && !in_grace.contains(&row.key);

@@ -81,13 +81,13 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         if let Some(first_due_on) = due_dates.first() {
-            self.remember_period(*first_due_on);
+            self.record_period_ending_on(*first_due_on);
         }
         self.end_interest_deferral(on);
-        let mark = self.highest_mark().max(self.days_in_default(on));
-        let accrued_subsidy = self.close_subsidies(on);
+        let mark = self.highest_past_due_mark().max(self.days_in_default(on));
+        let accrued_subsidy = self.finalise_subsidies(on);
         let (arrears, credited) = self.extract_unpaid(on, moved_from.unwrap_or(Day::MIN));
-        self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
+        self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         self.mark_arrears(mark, on);
         self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_key, subsidy)));
         if let Some(from) = moved_from {
@@ -132,10 +132,10 @@ impl LoanLifecycle<'_> {
         // A plan must span at least one day. If the first instalment is due tomorrow, it still accrues
         // nothing.
         self.set_accrual_start(first, if Some(accrual_start) < first_due { accrual_start } else { on });
-        self.solve_levels(first, self.terms.rate)?;
+        self.solve_instalment_levels(first, self.terms.rate)?;
         self.set_accrual_start(first, accrual_start);
         self.add_arrears(first, arrears, credited, on);
-        self.reprice(first, self.as_of_for_plan());
+        self.reprice(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
     }
@@ -143,12 +143,14 @@ impl LoanLifecycle<'_> {
     /// Fixes the subsidy of billed rows and removes that of the instalments that are about to be replaced.
     /// Returns the subsidy on the interest accrued to date, or `None` if the arrears are subsidised like any
     /// other interest.
-    fn close_subsidies(&mut self, on: Day) -> Option<Money> {
+    fn finalise_subsidies(&mut self, on: Day) -> Option<Money> {
         if self.contract.subsidy.is_none() || !self.event_behaviour.keeps_past_subsidy() {
             return None;
         }
         self.fix_billed_subsidies(on);
-        let accrued = self.current(on).map(|index| self.subsidy_on(self.interest_to(index, on), index, on));
+        let accrued = self
+            .current_instalment_index(on)
+            .map(|index| self.subsidy_on(self.instalment_interest_to(index, on), index, on));
         for row in self.rows.iter_mut().filter(|row| row.kind == RowKind::Instalment && row.due_on > on) {
             row.due.interest -= core::mem::take(&mut row.subsidised);
         }
@@ -165,11 +167,12 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether interest was paid that has not accrued yet. The new instalments would charge it again.
     fn has_interest_in_advance(&self, on: Day) -> bool {
-        let current = self.current(on);
+        let current = self.current_instalment_index(on);
         let is_net_of_subsidy = self.contract.interest_on == InterestOn::Schedule
             && self.event_behaviour.counts_advance_interest_net_of_subsidy();
         self.rows.iter().enumerate().any(|(index, row)| {
-            let mut accrued = if Some(index) == current { self.interest_to(index, on) } else { Money::ZERO };
+            let mut accrued =
+                if Some(index) == current { self.instalment_interest_to(index, on) } else { Money::ZERO };
             if is_net_of_subsidy {
                 accrued -= self.subsidy_on(accrued, index, on);
             }
@@ -187,7 +190,7 @@ impl LoanLifecycle<'_> {
         let timing = Timing::Regular { periods, period, first_due_on: Some(first_due_on) };
         let terms = Terms { timing, disbursed_on: on, ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
-        let due_dates = self.rolled_all(spans.iter().map(|span| span.due), on);
+        let due_dates = self.rolled_due_dates(spans.iter().map(|span| span.due), on);
         match (self.terms.amortisation, due_dates.last()) {
             (Amortisation::Bullet, Some(last)) => Ok(vec![*last]),
             _ => Ok(due_dates),
@@ -199,7 +202,7 @@ impl LoanLifecycle<'_> {
     /// penalties, and the principal that had been credited back. Rows due before `from` are unchanged.
     fn extract_unpaid(&mut self, on: Day, from: Day) -> (Parts, Money) {
         let is_later = |row: &Row| row.kind == RowKind::Instalment && row.due_on > on;
-        let interest = self.accrued(on) + self.interest_of_overdue_on(on, from);
+        let interest = self.accrued(on) + self.one_day_overdue_interest(on, from);
         let mut arrears = Parts { interest, ..Parts::ZERO };
         let uses_corrected_rules = self.contract.behaviour.bills_deferred_interest_once();
         // Interest that prepaid instalments carried over to later ones is now either in the arrears or paid.
@@ -258,7 +261,7 @@ impl LoanLifecycle<'_> {
 
     /// If the new instalments accrue from tomorrow, returns today's interest on principal that is due and not
     /// covered by any instalment's interest.
-    fn interest_of_overdue_on(&self, on: Day, from: Day) -> Money {
+    fn one_day_overdue_interest(&self, on: Day, from: Day) -> Money {
         let tomorrow = self.first_accrual_day(on);
         if tomorrow == on || on < self.overdue_accrues_until() {
             return Money::ZERO;

@@ -30,7 +30,7 @@ fn funders_share(total: Money, funders: &[Funder]) -> Money {
 }
 
 /// Returns the bank's share of a total. A negative total is split by magnitude and keeps its sign.
-pub(super) fn share(total: Money, funders: &[Funder]) -> Money {
+pub(super) fn bank_share(total: Money, funders: &[Funder]) -> Money {
     let magnitude = total.max(-total);
     let share = magnitude - funders_share(magnitude, funders);
     if total.is_positive() { share } else { -share }
@@ -157,7 +157,8 @@ mod tests {
             let bank = total - parts.iter().map(|part| part.get()).sum::<i128>();
             assert!((0..3).contains(&(bank - total / 3)), "{total}");
             assert_eq!(
-                [share(Money::new(total), &funders), share(Money::new(-total), &funders)].map(Money::get),
+                [bank_share(Money::new(total), &funders), bank_share(Money::new(-total), &funders)]
+                    .map(Money::get),
                 [bank, -bank]
             );
         }

@@ -11,12 +11,12 @@
 use super::classes::Classes;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::recognition::{Recognised, recognised};
+use super::recognition::{RecognisedInterest, recognised};
 use super::row::{Row, RowKind};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-fn raise(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
+fn raise_past_due_mark(marks: &mut BTreeMap<u32, u32>, key: u32, days: u32) {
     let mark = marks.entry(key).or_default();
     *mark = days.max(*mark);
 }
@@ -30,16 +30,16 @@ impl LoanLifecycle<'_> {
         let days = self.days_in_default(on);
         for row in self.rows.iter().filter(|row| days > 0 && !row.is_settled()) {
             if row.due_on <= on {
-                raise(&mut self.interest_marks, row.key, days);
+                raise_past_due_mark(&mut self.interest_marks, row.key, days);
             }
             if row.due_on <= on || row.outstanding().penalties.is_positive() {
-                raise(&mut self.penalty_marks, row.key, days);
+                raise_past_due_mark(&mut self.penalty_marks, row.key, days);
             }
         }
     }
 
     /// Returns the highest mark of the unsettled rows. Arrears that are moved to a new row inherit it.
-    pub(super) fn highest_mark(&self) -> u32 {
+    pub(super) fn highest_past_due_mark(&self) -> u32 {
         let marks = self.rows.iter().map(|row| {
             let unpaid = row.outstanding();
             let interest = self.interest_marks.get(&row.key).filter(|_| unpaid.interest.is_positive());
@@ -54,10 +54,10 @@ impl LoanLifecycle<'_> {
     pub(super) fn mark_arrears(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
-                raise(&mut self.interest_marks, row.key, days);
+                raise_past_due_mark(&mut self.interest_marks, row.key, days);
             }
-            raise(&mut self.interest_marks, self.arrears_key, days);
-            raise(&mut self.penalty_marks, self.arrears_key, days);
+            raise_past_due_mark(&mut self.interest_marks, self.arrears_key, days);
+            raise_past_due_mark(&mut self.penalty_marks, self.arrears_key, days);
         }
     }
 
@@ -78,37 +78,42 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns whether the buyer of the loan owes the borrower's full debt, so that none of it is doubtful.
-    fn is_paid_for(&self) -> bool {
+    fn is_debt_owed_by_buyer(&self) -> bool {
         self.sold.is_some() && self.posting_behaviour.keeps_interest_before_sale()
     }
 
-    fn is_held(&self, marks: &BTreeMap<u32, u32>, row: &Row, classes: &Classes) -> bool {
-        !self.is_paid_for() && marks.get(&row.key).is_some_and(|days| classes.is_non_accrual(*days))
+    fn is_held_in_suspense(&self, marks: &BTreeMap<u32, u32>, row: &Row, classes: &Classes) -> bool {
+        !self.is_debt_owed_by_buyer() && marks.get(&row.key).is_some_and(|days| classes.is_non_accrual(*days))
     }
 
-    /// Returns whether a row's interest is held.
-    pub(super) fn is_interest_held(&self, row: &Row, classes: &Classes) -> bool {
-        self.is_held(&self.interest_marks, row, classes)
+    /// Returns whether a row's unpaid interest stays in suspense because of its past-due mark.
+    pub(super) fn is_interest_held_in_suspense(&self, row: &Row, classes: &Classes) -> bool {
+        self.is_held_in_suspense(&self.interest_marks, row, classes)
     }
 
     /// Returns whether the marks affect the position, now or on a later day without a further event.
-    pub(super) fn depends_on_marks(&self, classes: &Classes, as_of: Day) -> bool {
-        let is_held = |row: &Row| !row.is_settled() && self.is_held(&self.penalty_marks, row, classes);
+    pub(super) fn depends_on_past_due_marks(&self, classes: &Classes, as_of: Day) -> bool {
+        let is_held =
+            |row: &Row| !row.is_settled() && self.is_held_in_suspense(&self.penalty_marks, row, classes);
         !self.suspends_everything(classes, as_of) && self.rows.iter().any(is_held)
     }
 
     fn suspends_everything(&self, classes: &Classes, as_of: Day) -> bool {
-        classes.is_non_accrual(self.days_in_default(as_of)) && !self.is_paid_for()
+        classes.is_non_accrual(self.days_in_default(as_of)) && !self.is_debt_owed_by_buyer()
     }
 
     /// Returns the interest of each row that is recognised by a day.
-    pub(super) fn recognised_rows(&self, classes: &Classes, until: Day) -> impl Iterator<Item = Recognised> {
+    pub(super) fn recognised_rows(
+        &self,
+        classes: &Classes,
+        until: Day,
+    ) -> impl Iterator<Item = RecognisedInterest> {
         self.rows.iter().map(move |row| {
             let mut interest = recognised(row, until);
             let cancelled = self.concessions.cancelled_interest(row.key, classes);
             interest.earned -= cancelled;
             interest.waived -= cancelled;
-            if self.is_interest_held(row, classes) {
+            if self.is_interest_held_in_suspense(row, classes) {
                 if row.kind == RowKind::Arrears && row.due_on > until {
                     // These arrears were billed before they were rescheduled, and remain a receivable.
                     interest.unpaid = row.outstanding().interest;
@@ -127,10 +132,10 @@ impl LoanLifecycle<'_> {
         let until = self.written_off_on.map_or(as_of, |day| day.min(as_of));
         let (mut interest, mut penalties) = (Money::ZERO, Money::ZERO);
         for (row, row_interest) in self.rows.iter().zip(self.recognised_rows(classes, until)) {
-            if is_all || self.is_interest_held(row, classes) {
+            if is_all || self.is_interest_held_in_suspense(row, classes) {
                 interest += row_interest.unpaid;
             }
-            if is_all || self.is_held(&self.penalty_marks, row, classes) {
+            if is_all || self.is_held_in_suspense(&self.penalty_marks, row, classes) {
                 penalties += row.outstanding().penalties;
             }
         }
@@ -140,7 +145,7 @@ impl LoanLifecycle<'_> {
     /// Returns the penalties that were waived, and those that were written off, while they were in suspense.
     pub(super) fn cancelled_penalties(&self, classes: &Classes) -> (Money, Money) {
         let waived = self.waived_penalties.iter().filter(|(days, _)| classes.is_non_accrual(*days));
-        let held = self.rows.iter().filter(|row| self.is_held(&self.penalty_marks, row, classes));
+        let held = self.rows.iter().filter(|row| self.is_held_in_suspense(&self.penalty_marks, row, classes));
         (waived.map(|(_, amount)| *amount).sum(), held.map(|row| row.written_off.penalties).sum())
     }
 }

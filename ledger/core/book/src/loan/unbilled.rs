@@ -27,7 +27,7 @@ use super::money::Money;
 use super::position::classify;
 use super::product::{Funder, Product};
 use super::row::{Row, RowKind};
-use super::share::share;
+use super::share::bank_share;
 use fen_terms::{Accruing, Day, RoundingMode, TickRate};
 use num_bigint::BigInt;
 use num_rational::BigRational;
@@ -70,10 +70,10 @@ impl Unbilled {
     /// far.
     fn retain_bank_share(&mut self, recognised: Money, funders: &[Funder]) {
         for balance in self.balance.iter_mut().chain(&mut self.additional) {
-            balance.sum = share(balance.sum, funders);
+            balance.sum = bank_share(balance.sum, funders);
         }
         self.recognised_early =
-            share(recognised, funders) - share(recognised - self.recognised_early, funders);
+            bank_share(recognised, funders) - bank_share(recognised - self.recognised_early, funders);
     }
 
     fn all(&self) -> impl Iterator<Item = &AccruingBalance> {
@@ -208,7 +208,7 @@ impl LoanLifecycle<'_> {
         let mut unbilled = if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of) };
         // Arrears that are held in suspense are a receivable, not an accrual.
         for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > as_of) {
-            if !is_settled && self.is_interest_held(row, &product.classes) {
+            if !is_settled && self.is_interest_held_in_suspense(row, &product.classes) {
                 unbilled.recognised_early += row.due.interest - row.paid.interest - row.waived.interest;
             }
         }

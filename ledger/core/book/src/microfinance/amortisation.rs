@@ -13,7 +13,7 @@ use fen_terms::Day;
 
 /// The number of fractional bits. A sum of 30,000 discount factors times one factor fits in 128 bits.
 const FRACTION_BITS: u32 = 54;
-const ONE: u128 = 1 << FRACTION_BITS;
+const FIXED_POINT_ONE: u128 = 1 << FRACTION_BITS;
 
 /// The expected repayment of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,18 +29,18 @@ pub(crate) struct Amortisation {
 
 /// Multiplies in fixed point. The product always fits, and checking that would slow down every sale.
 #[inline]
-fn multiply(one: u128, other: u128) -> u128 {
-    one.wrapping_mul(other).wrapping_add(ONE / 2) >> FRACTION_BITS
+fn fixed_point_mul(one: u128, other: u128) -> u128 {
+    one.wrapping_mul(other).wrapping_add(FIXED_POINT_ONE / 2) >> FRACTION_BITS
 }
 
 /// Returns `v^days` and `v + v^2 + ... + v^days`. Doubling needs no division, so it is precise for low rates.
 fn annuity(discount: u128, days: u32) -> (u128, u128) {
-    let (mut power, mut sum) = (ONE, 0_u128);
+    let (mut power, mut sum) = (FIXED_POINT_ONE, 0_u128);
     for bit in (0..u32::BITS.saturating_sub(days.leading_zeros())).rev() {
-        sum = multiply(sum, ONE.saturating_add(power));
-        power = multiply(power, power);
+        sum = fixed_point_mul(sum, FIXED_POINT_ONE.saturating_add(power));
+        power = fixed_point_mul(power, power);
         if (days >> bit) & 1 == 1 {
-            power = multiply(power, discount);
+            power = fixed_point_mul(power, discount);
             sum = sum.saturating_add(power);
         }
     }
@@ -52,7 +52,7 @@ impl Amortisation {
     pub(crate) fn solve(terms: &TakingsTerms, disbursed_on: Day) -> Self {
         let with = |discount: u64| Self::with_discount(terms, disbursed_on, discount);
         let (mut low, mut high) = (0_u64, 1_u64 << FRACTION_BITS);
-        let amount = terms.amount.get().saturating_mul(ONE);
+        let amount = terms.amount.get().saturating_mul(FIXED_POINT_ONE);
         while !terms.fee.is_zero() && high.saturating_sub(low) > 1 {
             let middle = low.midpoint(high);
             if with(middle).present_value(0) < amount {
@@ -72,8 +72,8 @@ impl Amortisation {
         Self { amount, fee, payment, payments, discount }
     }
 
-    /// Returns the sum of the first payments.
-    fn paid_after(&self, count: u32) -> u128 {
+    /// Returns the sum of the first `count` payments.
+    fn paid_after_payments(&self, count: u32) -> u128 {
         self.payment.saturating_mul(u128::from(count)).min(self.amount.saturating_add(self.fee))
     }
 
@@ -81,18 +81,19 @@ impl Amortisation {
     fn present_value(&self, count: u32) -> u128 {
         let before_last = self.payments.saturating_sub(1);
         let Some(level) = before_last.checked_sub(count) else { return 0 };
-        let last = self.paid_after(self.payments).saturating_sub(self.paid_after(before_last));
+        let last =
+            self.paid_after_payments(self.payments).saturating_sub(self.paid_after_payments(before_last));
         let discount = u128::from(self.discount);
         let (power, sum) = annuity(discount, level);
-        self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(multiply(power, discount)))
+        self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(fixed_point_mul(power, discount)))
     }
 
-    fn earned_after(&self, count: u32) -> u128 {
+    fn fee_earned_after_payments(&self, count: u32) -> u128 {
         if count == 0 {
             return 0;
         }
-        let balance = divide_rounded(self.present_value(count), ONE);
-        balance.saturating_add(self.paid_after(count)).saturating_sub(self.amount).min(self.fee)
+        let balance = divide_rounded(self.present_value(count), FIXED_POINT_ONE);
+        balance.saturating_add(self.paid_after_payments(count)).saturating_sub(self.amount).min(self.fee)
     }
 
     /// Returns the part of the fee that a total repayment has earned.
@@ -100,11 +101,11 @@ impl Amortisation {
         let repaid = repaid.to_amount().get();
         let count = u32::try_from(repaid.checked_div(self.payment).unwrap_or(0)).unwrap_or(u32::MAX);
         let next = count.saturating_add(1);
-        let (before, paid_before) = (self.earned_after(count), self.paid_after(count));
-        let interest = self.earned_after(next).saturating_sub(before);
+        let (before, paid_before) = (self.fee_earned_after_payments(count), self.paid_after_payments(count));
+        let interest = self.fee_earned_after_payments(next).saturating_sub(before);
         let part = interest.saturating_mul(repaid.saturating_sub(paid_before));
-        let earned =
-            before.saturating_add(divide_rounded(part, self.paid_after(next).saturating_sub(paid_before)));
+        let earned = before
+            .saturating_add(divide_rounded(part, self.paid_after_payments(next).saturating_sub(paid_before)));
         // The principal stays between zero and the amount, whatever the rounding.
         Money::from_minor(earned.min(repaid).max(repaid.saturating_sub(self.amount)))
     }
@@ -112,7 +113,8 @@ impl Amortisation {
     /// Returns the daily rate in units of 10^-8.
     pub(crate) fn daily_rate(&self) -> u64 {
         let discount = u128::from(self.discount);
-        let rate = divide_rounded(ONE.saturating_sub(discount).saturating_mul(100_000_000), discount);
+        let rate =
+            divide_rounded(FIXED_POINT_ONE.saturating_sub(discount).saturating_mul(100_000_000), discount);
         u64::try_from(rate).unwrap_or(u64::MAX)
     }
 }

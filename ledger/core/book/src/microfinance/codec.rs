@@ -6,8 +6,8 @@ use super::register::Microfinance;
 use super::remote::codec::{read_link, write_link};
 use super::remote::{RemoteSecurity, SecurityMessage};
 use super::security::{Collateral, Group, Guarantee, LoanSecurity, VALUATIONS_MAX};
-use super::takings::{PeriodPaid, TakingsLoan};
-use super::takings_account::{Interval, Refund};
+use super::takings::{PeriodRepayments, TakingsLoan};
+use super::takings_account::{Refund, RepaymentInterval};
 use super::terms::TakingsTerms;
 use crate::codec::{Reader, Writer};
 use crate::loan::money::Money;
@@ -199,7 +199,7 @@ fn read_loan(reader: &mut Reader<'_>) -> Option<TakingsLoan> {
         product_version: reader.u32()?,
         amortisation: Amortisation::with_discount(&terms, disbursed_on, reader.u64()?),
         periods: reader.list(usize::MAX, |reader| {
-            Some(PeriodPaid {
+            Some(PeriodRepayments {
                 amount: read_money(reader)?,
                 amount_days: read_money(reader)?,
                 amount_days_squared: read_money(reader)?,
@@ -287,7 +287,7 @@ impl Microfinance {
 
     fn write_takings(&self, writer: &mut Writer) {
         write_count(writer, self.accounts.values().count());
-        for (slot, account) in self.accounts.numbered() {
+        for (slot, account) in self.accounts.iter_with_slots() {
             writer.u32(slot);
             write_count(writer, account.loans.len());
             for loan in &account.loans {
@@ -320,7 +320,7 @@ impl Microfinance {
             let account = self.accounts.get_mut(slot)?;
             let loans = account.loans.len();
             for _ in 0..reader.u32()? {
-                account.intervals.push(Interval {
+                account.intervals.push(RepaymentInterval {
                     loan: read_count(reader).filter(|index| *index < loans)?,
                     after: Timestamp::new(reader.u64()?),
                     end: reader

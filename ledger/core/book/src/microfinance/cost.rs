@@ -4,7 +4,7 @@
 //! not store each of them. The amount still owed is projected at a daily pace until the final date, on which the
 //! rest is paid.
 
-use super::takings::{PeriodPaid, TakingsLoan};
+use super::takings::{PeriodRepayments, TakingsLoan};
 use crate::loan::money::Money;
 use fen_terms::{AnnualCost, Day};
 
@@ -20,7 +20,7 @@ impl CashFlows {
     }
 
     /// Adds half of the repayments one standard deviation before their average date, and half after it.
-    fn add(&mut self, paid: PeriodPaid) {
+    fn add(&mut self, paid: PeriodRepayments) {
         let amount = paid.amount.get();
         let average =
             |sum: Money, scale: i128| sum.get().saturating_mul(scale).checked_div(amount).unwrap_or(0);
@@ -41,7 +41,7 @@ impl CashFlows {
 
     /// Adds daily payments of `pace` after day `first` until `owed` is repaid, and any rest on day `last`.
     fn project(&mut self, mut owed: Money, pace: Money, (first, last): (i32, i32)) {
-        let mut month = PeriodPaid::default();
+        let mut month = PeriodRepayments::default();
         for day in first.saturating_add(1)..=last {
             let amount = pace.min(owed);
             owed -= amount;

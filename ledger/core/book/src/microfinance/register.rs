@@ -2,7 +2,7 @@
 
 use super::action::{CoverPolicy, MicrofinanceAction};
 use super::remote::{PartyRole, RemoteSecurity, SecurityLink};
-use super::security::{Collateral, Group, ItemKey, LoanSecurity, pro_rata};
+use super::security::{Collateral, CollateralKey, Group, LoanSecurity, pro_rata};
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
@@ -15,7 +15,7 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The location of a takings loan: its account and its index there.
-pub(crate) type LoanKey = (AccountSlot, usize);
+pub(crate) type TakingsLoanKey = (AccountSlot, usize);
 
 /// The accounts with takings loans, indexed by slot, because a sale reads its account several times.
 #[derive(Default, PartialEq, Eq, Debug)]
@@ -33,12 +33,12 @@ impl TakingsAccounts {
     }
 
     /// Iterates over the accounts with their slot numbers, in order.
-    pub(crate) fn numbered(&self) -> impl Iterator<Item = (u32, &TakingsAccount)> {
+    pub(crate) fn iter_with_slots(&self) -> impl Iterator<Item = (u32, &TakingsAccount)> {
         (0..=u32::MAX).zip(&self.0).filter_map(|(slot, account)| Some((slot, account.as_deref()?)))
     }
 
     pub(crate) fn values(&self) -> impl Iterator<Item = &TakingsAccount> {
-        self.numbered().map(|(_, account)| account)
+        self.iter_with_slots().map(|(_, account)| account)
     }
 }
 
@@ -47,7 +47,7 @@ impl TakingsAccounts {
 pub struct Microfinance {
     pub(crate) accounts: TakingsAccounts,
     pub(crate) secured: BTreeMap<LoanId, LoanSecurity>,
-    pub(crate) collateral: BTreeMap<ItemKey, Collateral>,
+    pub(crate) collateral: BTreeMap<CollateralKey, Collateral>,
     /// The groups, by their leader's account.
     pub(crate) groups: BTreeMap<AccountId, Group>,
     pub(crate) policies: BTreeMap<ProductId, CoverPolicy>,
@@ -61,9 +61,9 @@ pub struct Microfinance {
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     flagged: Vec<u64>,
-    pub(crate) by_id: BTreeMap<LoanId, LoanKey>,
+    pub(crate) by_id: BTreeMap<LoanId, TakingsLoanKey>,
     /// The takings loans by the day at whose start day-end processes them.
-    pub(crate) calendar: BTreeSet<(Day, LoanKey)>,
+    pub(crate) calendar: BTreeSet<(Day, TakingsLoanKey)>,
     /// Each member of a group, with its leader. Concurrent changes on two shards can put a member in two groups.
     pub(crate) leaders: BTreeSet<(AccountId, AccountId)>,
     /// The loans that each account guarantees.
@@ -90,7 +90,7 @@ impl Microfinance {
         self.accounts.get_mut(slot).expect("the account of a takings loan is in the register")
     }
 
-    pub(crate) fn loan(&self, (slot, index): LoanKey) -> &TakingsLoan {
+    pub(crate) fn loan(&self, (slot, index): TakingsLoanKey) -> &TakingsLoan {
         &self.accounts.get(slot).expect("the account of a takings loan is in the register").loans[index]
     }
 
@@ -100,7 +100,7 @@ impl Microfinance {
     }
 
     /// Adds a takings loan and returns its location.
-    pub(crate) fn add_loan(&mut self, slot: AccountSlot, loan: TakingsLoan) -> LoanKey {
+    pub(crate) fn add_loan(&mut self, slot: AccountSlot, loan: TakingsLoan) -> TakingsLoanKey {
         let index = slot_to_index(slot);
         if self.flagged.len() <= index / 64 {
             self.flagged.resize((index / 64).saturating_add(1), 0);
@@ -120,7 +120,7 @@ impl Microfinance {
     }
 
     /// Removes a takings loan from the day-end calendar until its next change.
-    pub(crate) fn unschedule(&mut self, key: LoanKey) {
+    pub(crate) fn unschedule(&mut self, key: TakingsLoanKey) {
         if let Some(day) = self.account_mut(key.0).loans[key.1].wakes_on.take() {
             self.calendar.remove(&(day, key));
         }
@@ -134,7 +134,7 @@ impl Microfinance {
 
     /// If a change releases a part of a loan's provision, takes the same part of its relief off that release, so
     /// that the relief never exceeds the provision. Returns the amount.
-    pub(crate) fn take_relief_off(
+    pub(crate) fn deduct_relief_from_release(
         &self,
         id: LoanId,
         change: &mut Position,
@@ -168,7 +168,7 @@ impl Microfinance {
     }
 
     /// Returns the amount pledged from an item for loans that are still owed.
-    pub(crate) fn pledged(&self, key: ItemKey) -> Money {
+    pub(crate) fn pledged(&self, key: CollateralKey) -> Money {
         let loans = self.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
         let owed = loans.filter_map(|id| self.secured.get(id)).filter(|security| security.is_owed);
         let remote = self.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(|one| one.applied.held);
@@ -176,7 +176,7 @@ impl Microfinance {
     }
 
     /// Returns the cover from a pledge. If the item is worth less than its pledges, they share the loss.
-    pub(crate) fn pledge_cover(&self, key: ItemKey, amount: Money) -> Money {
+    pub(crate) fn pledge_cover(&self, key: CollateralKey, amount: Money) -> Money {
         let value = self.collateral.get(&key).map_or(Money::ZERO, Collateral::value);
         pro_rata(amount, value, self.pledged(key))
     }

@@ -16,7 +16,7 @@ pub(crate) const SECURITIES_MAX: usize = 30;
 pub(crate) const VALUATIONS_MAX: usize = 100;
 
 /// An item of collateral: its owner's account and its id.
-pub(crate) type ItemKey = (AccountId, u128);
+pub(crate) type CollateralKey = (AccountId, u128);
 
 /// Returns `amount * part / total`, rounded down, where `part` is at most `total`.
 pub(crate) fn pro_rata(amount: Money, part: Money, total: Money) -> Money {
@@ -55,7 +55,7 @@ pub(crate) struct LoanSecurity {
     /// Whether the borrower owed anything after the loan's last change. Only then do its pledges count.
     pub(crate) is_owed: bool,
     pub(crate) guarantees: BTreeMap<AccountId, Guarantee>,
-    pub(crate) pledges: BTreeMap<ItemKey, Money>,
+    pub(crate) pledges: BTreeMap<CollateralKey, Money>,
     /// The leader of the group that is liable.
     pub(crate) group: Option<AccountId>,
     pub(crate) group_called: Money,

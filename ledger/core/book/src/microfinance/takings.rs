@@ -15,7 +15,7 @@ use fen_terms::{Day, Percent};
 
 /// The repayments of one period.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct PeriodPaid {
+pub(crate) struct PeriodRepayments {
     pub(crate) amount: Money,
     /// The sum of each repayment times its days since disbursement, which gives their average date.
     pub(crate) amount_days: Money,
@@ -23,12 +23,13 @@ pub(crate) struct PeriodPaid {
     pub(crate) amount_days_squared: Money,
 }
 
-impl PeriodPaid {
+impl PeriodRepayments {
     /// Adds a repayment, or removes one if the amount is negative.
     pub(crate) fn add(&mut self, amount: Money, days: i32) {
         self.amount += amount;
-        self.amount_days = (self.amount_days + times(amount, days)).or_zero();
-        self.amount_days_squared = (self.amount_days_squared + times(times(amount, days), days)).or_zero();
+        self.amount_days = (self.amount_days + times_days(amount, days)).or_zero();
+        self.amount_days_squared =
+            (self.amount_days_squared + times_days(times_days(amount, days), days)).or_zero();
         if self.amount.is_zero() {
             *self = Self::default();
         }
@@ -45,7 +46,7 @@ pub(crate) struct TakingsLoan {
     pub(crate) disbursed_on: Day,
     pub(crate) amortisation: Amortisation,
     /// The repayments by period, up to the last period that has any.
-    pub(crate) periods: Vec<PeriodPaid>,
+    pub(crate) periods: Vec<PeriodRepayments>,
     /// The total repaid, including recoveries.
     pub(crate) repaid: Money,
     /// The part of `repaid` from reservations of other shards, whose sales this shard cannot identify.
@@ -67,7 +68,7 @@ pub(crate) fn percent_of(amount: Money, percent: Percent) -> Money {
 }
 
 /// Multiplies an amount by a number of days.
-fn times(amount: Money, days: i32) -> Money {
+fn times_days(amount: Money, days: i32) -> Money {
     Money::new(amount.get().saturating_mul(i128::from(days)))
 }
 
@@ -194,7 +195,7 @@ impl TakingsLoan {
         assert!(amount <= self.owed(), "a repayment never exceeds the amount owed");
         let period = self.period_of(on);
         if self.periods.len() <= period {
-            self.periods.resize(period.saturating_add(1), PeriodPaid::default());
+            self.periods.resize(period.saturating_add(1), PeriodRepayments::default());
         }
         self.periods[period].add(amount, self.disbursed_on.days_until(on));
         self.repaid += amount;

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 
 /// A time during which sales repaid one loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Interval {
+pub(crate) struct RepaymentInterval {
     /// The loan's index in the account.
     pub(crate) loan: usize,
     /// The last timestamp before the interval.
@@ -40,7 +40,7 @@ pub(crate) struct Refund {
 pub(crate) struct TakingsAccount {
     /// The loans, oldest first.
     pub(crate) loans: Vec<TakingsLoan>,
-    pub(crate) intervals: Vec<Interval>,
+    pub(crate) intervals: Vec<RepaymentInterval>,
     /// The refunds for reversals that another shard has not yet accepted or rejected.
     pub(crate) refunds_in_flight: BTreeMap<TransferId, Refund>,
 }
@@ -86,7 +86,7 @@ impl TakingsAccount {
         if let Some(interval) = open {
             interval.end = Some((at, repaid));
         }
-        self.intervals.extend(active.map(|loan| Interval { loan, after: at, end: None }));
+        self.intervals.extend(active.map(|loan| RepaymentInterval { loan, after: at, end: None }));
     }
 
     /// Returns the refund for a credit that was posted on a day.

@@ -59,7 +59,7 @@ struct LeafLevel {
 }
 
 /// The Bloom filter of one leaf.
-struct Filter {
+struct BloomFilter {
     page: u32,
     words: Vec<u64>,
 }
@@ -77,7 +77,7 @@ pub(crate) struct IdIndex {
     /// Those of them that the running checkpoint has not taken.
     frozen: Vec<u32>,
     /// A direct-mapped cache of filters.
-    filters: Mutex<BTreeMap<u32, Filter>>,
+    filters: Mutex<BTreeMap<u32, BloomFilter>>,
     storage: Option<Arc<Storage>>,
     tag: u32,
 }
@@ -117,7 +117,7 @@ impl IdIndex {
     fn search_leaf(&self, leaf: &Leaf, id: u128, slots: &mut Vec<u64>) {
         let filters = || self.filters.lock().unwrap_or_else(PoisonError::into_inner);
         let passes =
-            |filter: &Filter| filter_bits(id).iter().all(|(word, bit)| filter.words[*word] & bit != 0);
+            |filter: &BloomFilter| filter_bits(id).iter().all(|(word, bit)| filter.words[*word] & bit != 0);
         let passed =
             filters().get(&(leaf.page % FILTERS_MAX)).filter(|found| found.page == leaf.page).map(passes);
         if passed == Some(false) {
@@ -132,7 +132,7 @@ impl IdIndex {
             for (word, bit) in (0..len).flat_map(|position| filter_bits(entry_at(&bytes, position).0)) {
                 words[word] |= bit;
             }
-            filters().insert(leaf.page % FILTERS_MAX, Filter { page: leaf.page, words });
+            filters().insert(leaf.page % FILTERS_MAX, BloomFilter { page: leaf.page, words });
         }
         let (mut low, mut high) = (0, len);
         while low < high {

@@ -6,13 +6,13 @@ const WORD_BITS: usize = 64;
 
 /// One bit for each record of a page, set if the record is in memory.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Residency(pub(super) Box<[u64]>);
+pub(super) struct ResidencyBitmap(pub(super) Box<[u64]>);
 
-fn ones(word: u64) -> usize {
+fn count_set_bits(word: u64) -> usize {
     usize::try_from(word.count_ones()).unwrap_or(WORD_BITS)
 }
 
-impl Residency {
+impl ResidencyBitmap {
     /// Returns the residency of a page of `records` records, of which none is in memory.
     pub(super) fn empty(records: usize) -> Self {
         Self(vec![0; records.div_ceil(WORD_BITS)].into_boxed_slice())
@@ -30,24 +30,24 @@ impl Residency {
     /// Returns the number of resident records before `index`.
     #[inline]
     fn rank(&self, index: usize) -> usize {
-        let before: usize = self.0[..index / WORD_BITS].iter().map(|word| ones(*word)).sum();
-        before + ones(self.0[index / WORD_BITS] & ((1 << (index % WORD_BITS)) - 1))
+        let before: usize = self.0[..index / WORD_BITS].iter().map(|word| count_set_bits(*word)).sum();
+        before + count_set_bits(self.0[index / WORD_BITS] & ((1 << (index % WORD_BITS)) - 1))
     }
 
     pub(super) fn count(&self) -> usize {
-        self.0.iter().map(|word| ones(*word)).sum()
+        self.0.iter().map(|word| count_set_bits(*word)).sum()
     }
 }
 
 /// The resident records of a page, without gaps.
 pub(super) struct SparsePage<T> {
-    pub(super) residency: Residency,
+    pub(super) residency: ResidencyBitmap,
     records: Vec<T>,
 }
 
 impl<T: Copy> SparsePage<T> {
     /// Keeps the resident ones of all records of a page.
-    pub(super) fn new(residency: Residency, all: &[T]) -> Self {
+    pub(super) fn new(residency: ResidencyBitmap, all: &[T]) -> Self {
         let mut records = Vec::with_capacity(residency.count());
         let resident = all.iter().enumerate().filter(|(index, _)| residency.contains(*index));
         records.extend(resident.map(|(_, record)| *record));

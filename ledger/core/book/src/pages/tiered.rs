@@ -11,7 +11,7 @@
 )]
 
 use super::id_index::IdIndex;
-use super::sparse::{Residency, SparsePage};
+use super::sparse::{ResidencyBitmap, SparsePage};
 use super::storage::Storage;
 use super::{PageState, PagedTable, Record, StoredPage, page_bytes};
 use crate::codec::{Reader, Writer};
@@ -25,7 +25,7 @@ use std::sync::Arc;
 enum Layout {
     Resident,
     Absent,
-    Sparse(Residency),
+    Sparse(ResidencyBitmap),
 }
 
 /// See the module documentation.
@@ -151,7 +151,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         let record = self.table.read_evicted(page, index_in_page);
         let stored = &mut self.table.pages[page];
         if matches!(stored, StoredPage::Absent) {
-            *stored = StoredPage::Sparse(Box::new(SparsePage::new(Residency::empty(PER_PAGE), &[])));
+            *stored = StoredPage::Sparse(Box::new(SparsePage::new(ResidencyBitmap::empty(PER_PAGE), &[])));
         }
         if let StoredPage::Sparse(sparse) = stored {
             sparse.insert(index_in_page, record);
@@ -229,7 +229,8 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
             if (page + 1) * PER_PAGE > self.len() || storage.source.hash(table, page_number(page)).is_none() {
                 continue;
             }
-            let (mut records, mut residency) = (self.table.stored_records(page), Residency::empty(PER_PAGE));
+            let (mut records, mut residency) =
+                (self.table.stored_records(page), ResidencyBitmap::empty(PER_PAGE));
             for (slot, record) in self.resident_in(page) {
                 let stored = &mut records[slot % PER_PAGE];
                 if slots.binary_search(&slot).is_ok() && stored.as_bytes() == record.as_bytes() {
@@ -389,7 +390,7 @@ impl<T: Record, const PER_PAGE: usize> Tiered for TieredTable<T, PER_PAGE> {
                     1 => Layout::Resident,
                     2 => Layout::Absent,
                     3 => {
-                        let mut residency = Residency::empty(PER_PAGE);
+                        let mut residency = ResidencyBitmap::empty(PER_PAGE);
                         for word in &mut residency.0 {
                             *word = reader.u64()?;
                         }

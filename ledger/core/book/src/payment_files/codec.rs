@@ -14,9 +14,9 @@ const APPROVE: u8 = 2;
 const CANCEL: u8 = 3;
 const REPORT: u8 = 4;
 const DECIDE: u8 = 5;
-const INSTRUCT: u8 = 6;
-const WITHDRAW: u8 = 7;
-const BEGIN: u8 = 8;
+const SET_INSTRUCTION: u8 = 6;
+const WITHDRAW_INSTRUCTION: u8 = 7;
+const BEGIN_DAY: u8 = 8;
 
 const CONTINUE: u8 = 0;
 const WAITS_FOR: u8 = 1;
@@ -215,16 +215,16 @@ impl BatchOrder {
                 writer.u8(u8::from(*decision == Decision::Post));
             }
             Self::Instruct(instruction) => {
-                writer.u8(INSTRUCT);
+                writer.u8(SET_INSTRUCTION);
                 writer.instruction(instruction);
             }
             Self::Withdraw { name, by } => {
-                writer.u8(WITHDRAW);
+                writer.u8(WITHDRAW_INSTRUCTION);
                 writer.text(name);
                 writer.text(by);
             }
             Self::Begin { day } => {
-                writer.u8(BEGIN);
+                writer.u8(BEGIN_DAY);
                 writer.i32(day.get());
             }
         }
@@ -262,9 +262,9 @@ impl BatchOrder {
                 let decision = if reader.flag()? { Decision::Post } else { Decision::Void };
                 Some(Self::Decide { key, decision })
             }
-            INSTRUCT => Some(Self::Instruct(Box::new(reader.instruction()?))),
-            WITHDRAW => Some(Self::Withdraw { name: reader.text()?, by: reader.text()? }),
-            BEGIN => Some(Self::Begin { day: BusinessDate::new(reader.i32()?) }),
+            SET_INSTRUCTION => Some(Self::Instruct(Box::new(reader.instruction()?))),
+            WITHDRAW_INSTRUCTION => Some(Self::Withdraw { name: reader.text()?, by: reader.text()? }),
+            BEGIN_DAY => Some(Self::Begin { day: BusinessDate::new(reader.i32()?) }),
             _ => None,
         }
     }

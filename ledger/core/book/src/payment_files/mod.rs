@@ -346,7 +346,7 @@ impl Batches {
                 self.standing.validate(command)
             }
         }
-        .or_else(|| command.has_long_text().then_some(BatchStatus::TextTooLong))
+        .or_else(|| command.has_overlong_text().then_some(BatchStatus::TextTooLong))
     }
 
     fn validate_file(
@@ -476,7 +476,7 @@ impl BatchEntry {
 }
 
 impl BatchOrder {
-    fn has_long_text(&self) -> bool {
+    fn has_overlong_text(&self) -> bool {
         let texts = match self {
             Self::Enter(file) => vec![&file.message_id, &file.initiator, &file.format, &file.submitted_by],
             Self::Release { by, .. } | Self::Cancel { by, .. } | Self::Withdraw { by, .. } => vec![by],

@@ -83,7 +83,7 @@ impl View<'_> {
         opening: &AccountOpening,
         slot: AccountSlot,
     ) -> Option<Status> {
-        if !opening.limit.is_zero() && self.was_opened_without(opening.limit, slot) {
+        if !opening.limit.is_zero() && self.was_not_opened_with_limit(opening.limit, slot) {
             return Some(Status::ExistsWithDifferentLimit);
         }
         if !opening.has_balance() {

@@ -12,7 +12,7 @@
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
 //! something.
 
-use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest, View};
+use super::{Effect, SpendingKind, TransferPlan, TransferRejected, TransferRequest, View};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::customer::CustomerState;
@@ -75,9 +75,9 @@ impl View<'_> {
         }
         match self.spending(request) {
             Err(status) => Some(status),
-            Ok(Spending::Own | Spending::Reversal(_)) if is_closed => Some(Status::CustomerIsClosed),
-            Ok(Spending::Own) => Some(Status::CustomerMayNotPay),
-            Ok(Spending::Reversal(_) | Spending::Exempt(_)) => None,
+            Ok(SpendingKind::Own | SpendingKind::Reversal(_)) if is_closed => Some(Status::CustomerIsClosed),
+            Ok(SpendingKind::Own) => Some(Status::CustomerMayNotPay),
+            Ok(SpendingKind::Reversal(_) | SpendingKind::Exempt(_)) => None,
         }
     }
 
@@ -103,7 +103,7 @@ impl View<'_> {
             return !has_operation
                 && !matches!(self.book.payment_steps.get(&id), Some(PaymentStep::TakesBack(_)));
         }
-        let paid = self.record(payment).filter(|paid| is_leg(paid));
+        let paid = self.record(payment).filter(|paid| is_exchange_leg(paid));
         paid.is_some_and(|paid| !self.reverses_all_legs(paid.user_data_128, context))
     }
 
@@ -141,10 +141,10 @@ impl View<'_> {
         let leg = self.record(TransferId::new(reversal.user_data_128))?;
         let is_mirrored = (leg.debit_account_id, leg.credit_account_id, leg.amount, leg.ledger)
             == (reversal.credit_account_id, reversal.debit_account_id, reversal.amount, reversal.ledger);
-        (is_leg(leg) && leg.user_data_128 == exchange && is_mirrored).then_some(leg)
+        (is_exchange_leg(leg) && leg.user_data_128 == exchange && is_mirrored).then_some(leg)
     }
 }
 
-fn is_leg(paid: &Transfer) -> bool {
+fn is_exchange_leg(paid: &Transfer) -> bool {
     paid.code.get() == EXCHANGE_CODE && paid.user_data_128 != 0
 }

@@ -1,7 +1,7 @@
 //! Planning that is specific to cross-shard payments. The payee's shard decides, and the payer's shard
 //! applies that decision. See [`clearing`](crate::clearing).
 
-use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest};
+use super::{Effect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
 use crate::plan::View;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -39,6 +39,13 @@ impl View<'_> {
             )
         };
         let (debit, credit) = (pending.debit, pending.credit);
-        Ok(TransferPlan { record, debit, credit, chain: request.timestamp, effect, spending: Spending::Own })
+        Ok(TransferPlan {
+            record,
+            debit,
+            credit,
+            chain: request.timestamp,
+            effect,
+            spending: SpendingKind::Own,
+        })
     }
 }

@@ -49,7 +49,7 @@ impl View<'_> {
         let account_at = |slot| if sees_chains { *self.account(slot) } else { *self.book.accounts.get(slot) };
         let may_owe = overdrawn == 0
             || owes_as_before
-            || entry.may_owe(parties, &account_at, (debit.id, debit.ledger, overdrawn));
+            || entry.may_increase_debt(parties, &account_at, (debit.id, debit.ledger, overdrawn));
         (!may_owe).then_some(CreateTransferStatus::ExceedsCustomerOwedMax)
     }
 

@@ -23,7 +23,7 @@ impl View<'_> {
         let pending_id = request.transfer.pending_id;
         let reserved =
             || self.reserved_record(pending_id).expect("a posted or voided pending transfer has a record");
-        let mismatch = difference(&requested, &recorded, reserved);
+        let mismatch = compare_with_record(&requested, &recorded, reserved);
         match mismatch {
             Some(status) => reject(status, request.timestamp),
             None => Outcome { timestamp: existing.timestamp, status: Status::Exists },
@@ -49,12 +49,12 @@ fn first_violation(rules: &[(bool, Status)]) -> Option<Status> {
 /// Returns the first field in which a transfer differs from the record with its id. Fields that a post or
 /// void omits are taken from that record.
 pub fn first_difference(transfer: &Transfer, existing: &Transfer) -> Option<Status> {
-    difference(transfer, existing, || existing)
+    compare_with_record(transfer, existing, || existing)
 }
 
 /// Compares a transfer with its record. A post or void inherits omitted fields from its pending transfer,
 /// `reserved`.
-fn difference<'a>(
+fn compare_with_record<'a>(
     transfer: &Transfer,
     existing: &Transfer,
     reserved: impl FnOnce() -> &'a Transfer,
@@ -69,12 +69,13 @@ fn difference<'a>(
         if transfer.flags.intersects(resolution_flags) {
             first_violation(&resolution_differences(transfer, existing, reserved()))
         } else {
-            first_violation(&differences(transfer, existing))
+            first_violation(&field_mismatches(transfer, existing))
         }
     })
 }
 
-/// Like [`differences`], but treats the zero fields of a post or void as inherited from the pending transfer.
+/// Like [`field_mismatches`], but treats the zero fields of a post or void as inherited from the pending
+/// transfer.
 fn resolution_differences(
     transfer: &Transfer,
     existing: &Transfer,
@@ -106,7 +107,7 @@ fn resolution_differences(
 
 /// Compares the fields of a transfer. A balancing transfer's amount is an upper bound, so any amount at least
 /// as large as the one moved matches.
-fn differences(transfer: &Transfer, existing: &Transfer) -> [(bool, Status); 8] {
+fn field_mismatches(transfer: &Transfer, existing: &Transfer) -> [(bool, Status); 8] {
     let balancing = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
     let amount_differs = if transfer.flags.intersects(balancing) {
         transfer.amount < existing.amount

@@ -25,7 +25,7 @@ pub(crate) use account::{AccountRequest, can_have_limit};
 pub use exists::first_difference;
 pub(crate) use purpose::PaymentCheck;
 pub(crate) use request::TransferRequest;
-pub(crate) use spending::Spending;
+pub(crate) use spending::SpendingKind;
 pub(crate) use view::{Overlay, PendingState, View};
 
 /// A rejection: the status code and the timestamp returned to the client.
@@ -46,7 +46,7 @@ pub(crate) struct TransferPlan {
     /// The timestamp of the first transfer in the chain, or the record's own if it is not in a chain.
     pub(crate) chain: Timestamp,
     pub(crate) effect: Effect,
-    pub(crate) spending: Spending,
+    pub(crate) spending: SpendingKind,
 }
 
 impl TransferPlan {
@@ -54,8 +54,8 @@ impl TransferPlan {
     #[inline]
     pub(crate) fn spender(&self) -> AccountSlot {
         match (self.spending, self.effect) {
-            (Spending::Reversal(_), Effect::Post) => self.credit,
-            (Spending::Reversal(_) | Spending::Own | Spending::Exempt(_), _) => self.debit,
+            (SpendingKind::Reversal(_), Effect::Post) => self.credit,
+            (SpendingKind::Reversal(_) | SpendingKind::Own | SpendingKind::Exempt(_), _) => self.debit,
         }
     }
 
@@ -94,19 +94,20 @@ pub(crate) enum Effect {
 }
 
 const NO_OVERFLOW: &str = "planning verified that the sum does not overflow";
-const RESERVED: &str = "a reservation remains in its account's pending balance until it is resolved";
+const RESERVATION_INVARIANT: &str =
+    "a reservation remains in its account's pending balance until it is resolved";
 
 fn add(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_add(amount).expect(NO_OVERFLOW);
 }
 
 fn subtract(balance: &mut Amount, amount: Amount) {
-    *balance = balance.checked_sub(amount).expect(RESERVED);
+    *balance = balance.checked_sub(amount).expect(RESERVATION_INVARIANT);
 }
 
 impl Effect {
     #[inline]
-    pub(crate) fn on_debit(&self, account: &mut Account, amount: Amount) {
+    pub(crate) fn apply_to_debit_account(&self, account: &mut Account, amount: Amount) {
         match self {
             Effect::Post => add(&mut account.debits_posted, amount),
             Effect::Reserve(flags) => {
@@ -129,7 +130,7 @@ impl Effect {
     }
 
     #[inline]
-    pub(crate) fn on_credit(&self, account: &mut Account, amount: Amount) {
+    pub(crate) fn apply_to_credit_account(&self, account: &mut Account, amount: Amount) {
         match self {
             Effect::Post => add(&mut account.credits_posted, amount),
             Effect::Reserve(flags) => {

@@ -1,6 +1,6 @@
 //! Validation rules for posting or voiding a pending transfer, in the order in which they are checked.
 
-use super::{Effect, Spending, TransferPlan, TransferRejected, TransferRequest};
+use super::{Effect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
 use crate::account::AccountFlags;
 use crate::clearing::is_clearing;
 use crate::pendings::Pending;
@@ -44,8 +44,11 @@ impl View<'_> {
         }
         let timestamp = self.resolution_timestamp(request)?;
         self.check_open(request, pending)?;
-        let spending =
-            if self.carries_over(request) { Spending::Exempt(Timestamp::ZERO) } else { Spending::Own };
+        let spending = if self.replaces_earlier_reservation(request) {
+            SpendingKind::Exempt(Timestamp::ZERO)
+        } else {
+            SpendingKind::Own
+        };
         Ok(TransferPlan { spending, ..resolution_plan(request, pending, amount, timestamp) })
     }
 
@@ -175,5 +178,5 @@ fn resolution_plan(
         Effect::Settle { reserved: reserved.amount }
     };
     let (debit, credit) = (pending.debit, pending.credit);
-    TransferPlan { record, debit, credit, chain: timestamp, effect, spending: Spending::Own }
+    TransferPlan { record, debit, credit, chain: timestamp, effect, spending: SpendingKind::Own }
 }

@@ -19,19 +19,19 @@ use fen_terms::Day;
 
 /// The classification of a transfer for spending rules and limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Spending {
+pub(crate) enum SpendingKind {
     /// The payer's own payment, which is checked and counted.
     Own,
     /// A payment that the bank initiates or that is owed. A reservation may replace an earlier one that was
     /// counted at this timestamp; zero means never.
     Exempt(Timestamp),
     /// The reversal of a payment.
-    Reversal(PaidAt),
+    Reversal(PaymentTimestamps),
 }
 
 /// The timestamps of a payment. They are zero if the bank made it or only another shard knows them.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct PaidAt {
+pub(crate) struct PaymentTimestamps {
     /// The time at which it was counted as spent, which is the time of reservation if there was one.
     pub(crate) counted: Timestamp,
     /// The time at which the funds moved.
@@ -42,7 +42,7 @@ pub(crate) struct PaidAt {
 struct CompletedPayment {
     record: Transfer,
     amount: Amount,
-    at: PaidAt,
+    at: PaymentTimestamps,
 }
 
 /// Returns whether the ledger posted a record itself or for an amount owed. Such a record never counted as
@@ -63,13 +63,13 @@ impl View<'_> {
     ///
     /// # Errors
     /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
-    pub(crate) fn spending(&self, request: TransferRequest<'_>) -> Result<Spending, Status> {
+    pub(crate) fn spending(&self, request: TransferRequest<'_>) -> Result<SpendingKind, Status> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
-            return Ok(Spending::Exempt(Timestamp::ZERO));
+            return Ok(SpendingKind::Exempt(Timestamp::ZERO));
         }
         let payment = match self.book.payment_steps.get(&transfer.id) {
-            Some(PaymentStep::CarriesOver(counted_at)) => return Ok(Spending::Exempt(*counted_at)),
+            Some(PaymentStep::CarriesOver(counted_at)) => return Ok(SpendingKind::Exempt(*counted_at)),
             Some(PaymentStep::TakesBack(payment)) => Some(*payment),
             Some(PaymentStep::GivenUp) => None,
             None if !self.book.behaviour().exempts_reversals_from_limits()
@@ -79,12 +79,12 @@ impl View<'_> {
             }
             None => reversed_payment_id(transfer),
         };
-        let Some(payment) = payment else { return Ok(Spending::Own) };
+        let Some(payment) = payment else { return Ok(SpendingKind::Own) };
         let (to_clearing, from_clearing) =
             (is_clearing(transfer.credit_account_id), is_clearing(transfer.debit_account_id));
         if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id))
         {
-            return Ok(Spending::Own);
+            return Ok(SpendingKind::Own);
         }
         // A payment is stored under its own id only on the payer's shard.
         let leg = step_id(payment, Step::Leg);
@@ -94,32 +94,32 @@ impl View<'_> {
             // Only the payer's shard knows about a payment that was reserved first and posted later, so it
             // has the final decision.
             return if to_clearing {
-                Ok(Spending::Reversal(PaidAt::default()))
+                Ok(SpendingKind::Reversal(PaymentTimestamps::default()))
             } else if from_clearing {
                 Err(Status::PayeeNotAllowed)
             } else {
-                Ok(Spending::Own)
+                Ok(SpendingKind::Own)
             };
         };
         if is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get()) {
-            return Ok(Spending::Own);
+            return Ok(SpendingKind::Own);
         }
         let is_same = completed_payment.amount == transfer.amount
             && (to_clearing || completed_payment.record.debit_account_id == transfer.credit_account_id)
             && (from_clearing || completed_payment.record.credit_account_id == transfer.debit_account_id);
         if is_same {
-            Ok(Spending::Reversal(completed_payment.at))
+            Ok(SpendingKind::Reversal(completed_payment.at))
         } else if from_clearing {
             Err(Status::PayeeNotAllowed)
         } else {
-            Ok(Spending::Own)
+            Ok(SpendingKind::Own)
         }
     }
 
     /// Returns whether a transfer replaces an earlier reservation. Whatever was allowed then remains allowed,
     /// even on closed accounts, as for cross-shard payments.
     #[cold]
-    pub(super) fn carries_over(&self, request: TransferRequest<'_>) -> bool {
+    pub(super) fn replaces_earlier_reservation(&self, request: TransferRequest<'_>) -> bool {
         matches!(self.book.payment_steps.get(&request.transfer.id), Some(PaymentStep::CarriesOver(_)))
     }
 
@@ -148,7 +148,7 @@ impl View<'_> {
             return None;
         }
         let mut amount = record.amount;
-        let mut at = PaidAt { counted: record.timestamp, posted: record.timestamp };
+        let mut at = PaymentTimestamps { counted: record.timestamp, posted: record.timestamp };
         if record.flags.contains(TransferFlags::PENDING) {
             let resolving =
                 self.resolution(id).filter(|resolving| resolving.id == step_id(id, Step::Settle))?;
@@ -159,12 +159,12 @@ impl View<'_> {
         } else if record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
             at.counted = self.reserved_record(record.pending_id)?.timestamp;
         }
-        let at = if is_bank_posting(&record) { PaidAt::default() } else { at };
+        let at = if is_bank_posting(&record) { PaymentTimestamps::default() } else { at };
         Some(CompletedPayment { record, amount, at })
     }
 
     /// Returns whether an account may not receive a reversal because its customer is closed.
-    pub(super) fn is_closed_to(&self, payee: &crate::account::Account) -> bool {
+    pub(super) fn is_customer_closed(&self, payee: &crate::account::Account) -> bool {
         self.customer_of(payee.id).is_some_and(|entry| entry.record.state == CustomerState::Closed)
     }
 }
@@ -193,17 +193,19 @@ impl Book {
         let (mut pays, mut refunded, mut is_final) = (None, 0, false);
         let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_at(reserved));
         match (plan.spending, plan.effect) {
-            (Spending::Reversal(at), Effect::Post) => {
+            (SpendingKind::Reversal(at), Effect::Post) => {
                 (account, slot, counterparty) =
                     (record.credit_account_id, plan.credit, record.debit_account_id);
                 (refunded, is_final, counted_at) = (amount, true, at.counted);
             }
-            (Spending::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
-            (Spending::Own, Effect::Settle { reserved }) => refunded = reserved.get().saturating_sub(amount),
-            (Spending::Own, Effect::Release { reserved, .. }) => {
+            (SpendingKind::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
+            (SpendingKind::Own, Effect::Settle { reserved }) => {
+                refunded = reserved.get().saturating_sub(amount)
+            }
+            (SpendingKind::Own, Effect::Release { reserved, .. }) => {
                 (refunded, is_final) = (reserved.get(), true);
             }
-            (Spending::Exempt(_) | Spending::Reversal(_), _) => return None,
+            (SpendingKind::Exempt(_) | SpendingKind::Reversal(_), _) => return None,
         }
         Some(SpendingChange {
             account,

@@ -1,7 +1,7 @@
 //! Validation rules for posting or reserving a transfer, in the order in which they are checked.
 
 use super::request::TransferRequest;
-use super::{Effect, Spending, TransferPlan, TransferRejected};
+use super::{Effect, SpendingKind, TransferPlan, TransferRejected};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::clearing::is_clearing;
@@ -16,7 +16,7 @@ use fen_terms::Day;
 
 /// The two accounts of a transfer.
 #[derive(Clone, Copy)]
-struct Sides<'a> {
+struct TransferAccounts<'a> {
     debit: &'a Account,
     credit: &'a Account,
     debit_slot: AccountSlot,
@@ -45,7 +45,7 @@ impl View<'_> {
         if transfer.id.is_max() {
             return request.reject_with(Status::IdMustNotBeIntMax);
         }
-        if request.initiator.is_denied(transfer.id.get()) {
+        if request.initiator.may_not_use_id(transfer.id.get()) {
             return request.reject_with(Status::IdMustNotBeTheBanksOwn);
         }
         if let Some(existing) = self.record(transfer.id) {
@@ -59,7 +59,9 @@ impl View<'_> {
         }
         let sides = self.sides(request)?;
         let timestamp = self.transfer_timestamp(request, sides)?;
-        if let Some(status) = first_closed(sides).filter(|_| !self.carries_over(request)) {
+        if let Some(status) =
+            closed_account_status(sides).filter(|_| !self.replaces_earlier_reservation(request))
+        {
             return request.reject_with(status);
         }
         let amount = moved_amount(request, sides);
@@ -81,7 +83,7 @@ impl View<'_> {
     }
 
     #[inline]
-    fn sides(&self, request: TransferRequest<'_>) -> Result<Sides<'_>, TransferRejected> {
+    fn sides(&self, request: TransferRequest<'_>) -> Result<TransferAccounts<'_>, TransferRejected> {
         let transfer = request.transfer;
         let Some(debit_slot) = self.slot_of(transfer.debit_account_id) else {
             return request.reject_with(Status::DebitAccountNotFound);
@@ -107,7 +109,7 @@ impl View<'_> {
         if is_control_account(transfer.credit_account_id) {
             return request.reject_with(Status::CreditAccountIsAControlAccount);
         }
-        Ok(Sides { debit, credit, debit_slot, credit_slot })
+        Ok(TransferAccounts { debit, credit, debit_slot, credit_slot })
     }
 
     /// Returns the timestamp for the record.
@@ -115,7 +117,7 @@ impl View<'_> {
     fn transfer_timestamp(
         &self,
         request: TransferRequest<'_>,
-        sides: Sides<'_>,
+        sides: TransferAccounts<'_>,
     ) -> Result<Timestamp, TransferRejected> {
         if !request.has(TransferFlags::IMPORTED) {
             return Ok(request.timestamp);
@@ -146,11 +148,11 @@ impl View<'_> {
     fn check_balances(
         &self,
         request: TransferRequest<'_>,
-        sides: Sides<'_>,
+        sides: TransferAccounts<'_>,
         timestamp: Timestamp,
         amount: Amount,
-    ) -> Result<Spending, TransferRejected> {
-        let Sides { debit, credit, .. } = sides;
+    ) -> Result<SpendingKind, TransferRejected> {
+        let TransferAccounts { debit, credit, .. } = sides;
         let fits = |balance: Amount| balance.checked_add(amount).is_some();
         if request.has(TransferFlags::PENDING) {
             if !fits(debit.debits_pending) {
@@ -182,12 +184,12 @@ impl View<'_> {
             return request.reject_with(Status::OverflowsTimeout);
         }
         if debit.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
-            && debits_after > self.with_limit(sides.debit_slot, debit, debit.credits_posted)
+            && debits_after > self.bound_plus_limit(sides.debit_slot, debit, debit.credits_posted)
         {
             return request.reject_with(Status::ExceedsCredits);
         }
         if credit.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
-            && credits_after > self.with_limit(sides.credit_slot, credit, credit.debits_posted)
+            && credits_after > self.bound_plus_limit(sides.credit_slot, credit, credit.debits_posted)
         {
             return request.reject_with(Status::ExceedsDebits);
         }
@@ -195,7 +197,7 @@ impl View<'_> {
             return request.reject_with(Status::PeriodIsClosed);
         }
         if !debit.flags.with(credit.flags).intersects(AccountFlags::RESTRICTED.with(AccountFlags::EARNS)) {
-            return Ok(Spending::Own);
+            return Ok(SpendingKind::Own);
         }
         self.check_agreements(request, sides, timestamp, amount)
     }
@@ -206,16 +208,16 @@ impl View<'_> {
     fn check_agreements(
         &self,
         request: TransferRequest<'_>,
-        sides: Sides<'_>,
+        sides: TransferAccounts<'_>,
         timestamp: Timestamp,
         amount: Amount,
-    ) -> Result<Spending, TransferRejected> {
-        let Sides { debit, credit, .. } = sides;
+    ) -> Result<SpendingKind, TransferRejected> {
+        let TransferAccounts { debit, credit, .. } = sides;
         let spending = self.spending(request).or_else(|status| request.reject_with(status))?;
-        if matches!(spending, Spending::Reversal(_)) && self.is_closed_to(credit) {
+        if matches!(spending, SpendingKind::Reversal(_)) && self.is_customer_closed(credit) {
             return request.reject_with(Status::CustomerIsClosed);
         }
-        if spending != Spending::Own {
+        if spending != SpendingKind::Own {
             return Ok(spending);
         }
         if credit.flags.contains(AccountFlags::RESTRICTED)
@@ -248,7 +250,7 @@ impl View<'_> {
     }
 
     #[inline]
-    fn with_limit(&self, slot: AccountSlot, account: &Account, bound: Amount) -> Amount {
+    fn bound_plus_limit(&self, slot: AccountSlot, account: &Account, bound: Amount) -> Amount {
         if account.flags.contains(AccountFlags::HAS_LIMIT) {
             return bound.checked_add(self.limit(slot)).unwrap_or(Amount::MAX);
         }
@@ -258,7 +260,7 @@ impl View<'_> {
 
 /// Returns the amount to move: the requested amount, reduced by any balancing flags.
 #[inline]
-fn moved_amount(request: TransferRequest<'_>, sides: Sides<'_>) -> Amount {
+fn moved_amount(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
     let mut amount = request.transfer.amount;
     // The other shard checks the balance of the account that a clearing account represents.
     if request.has(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
@@ -274,7 +276,7 @@ fn moved_amount(request: TransferRequest<'_>, sides: Sides<'_>) -> Amount {
 
 /// Returns the status for the first of the two accounts that is closed.
 #[inline]
-fn first_closed(sides: Sides<'_>) -> Option<Status> {
+fn closed_account_status(sides: TransferAccounts<'_>) -> Option<Status> {
     if sides.debit.flags.contains(AccountFlags::CLOSED) {
         return Some(Status::DebitAccountAlreadyClosed);
     }

@@ -91,8 +91,8 @@ impl Overlay {
     /// Makes a repayment from a sale, or its refund if negative, visible to later events of the chain.
     pub(crate) fn repay_takings(&mut self, book: &Book, slot: AccountSlot, amount: Money) {
         let account = self.accounts.entry(slot).or_insert_with(|| *book.accounts.get(slot));
-        Effect::Post.on_debit(account, amount.or_zero().to_amount());
-        Effect::Post.on_credit(account, (-amount).or_zero().to_amount());
+        Effect::Post.apply_to_debit_account(account, amount.or_zero().to_amount());
+        Effect::Post.apply_to_credit_account(account, (-amount).or_zero().to_amount());
         let (repaid, has_refund) = self.takings.entry(slot).or_default();
         *repaid += amount;
         *has_refund |= amount < Money::ZERO;
@@ -115,8 +115,8 @@ impl Overlay {
         }
         let mut debit = account(self, plan.debit);
         let mut credit = account(self, plan.credit);
-        plan.effect.on_debit(&mut debit, plan.record.amount);
-        plan.effect.on_credit(&mut credit, plan.record.amount);
+        plan.effect.apply_to_debit_account(&mut debit, plan.record.amount);
+        plan.effect.apply_to_credit_account(&mut credit, plan.record.amount);
         self.accounts.insert(plan.debit, debit);
         self.accounts.insert(plan.credit, credit);
         self.records.insert(plan.record.id, plan.record);
@@ -191,10 +191,10 @@ impl<'a> View<'a> {
 
     /// Returns whether an account is known not to have been opened with this non-zero limit.
     #[cold]
-    pub(crate) fn was_opened_without(&self, limit: Amount, slot: AccountSlot) -> bool {
+    pub(crate) fn was_not_opened_with_limit(&self, limit: Amount, slot: AccountSlot) -> bool {
         match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
             Some(opening_limit) => *opening_limit != limit,
-            None => self.book.accounts.was_opened_without(limit, slot),
+            None => self.book.accounts.was_not_opened_with_limit(limit, slot),
         }
     }
 

@@ -6,7 +6,7 @@ use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
 use crate::book::Book;
 use crate::pendings::Pending;
-use crate::plan::{Effect, Spending, TransferPlan};
+use crate::plan::{Effect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::TransferFlags;
 
@@ -15,13 +15,13 @@ impl Book {
     pub(super) fn reserve_outgoing(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         let is_customer_initiated =
-            !matches!(plan.spending, Spending::Reversal(_) | Spending::Exempt(Timestamp::ZERO));
+            !matches!(plan.spending, SpendingKind::Reversal(_) | SpendingKind::Exempt(Timestamp::ZERO));
         if !is_customer_initiated && self.behaviour().exempts_cross_shard_bank_payments() {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
-            if let Spending::Reversal(paid_at) = plan.spending
+            if let SpendingKind::Reversal(paid_at) = plan.spending
                 && self.accounts.get(plan.debit).flags.contains(AccountFlags::EARNS)
             {
-                self.deposits.details.begin_return(plan.record.id, paid_at.posted);
+                self.deposits.details.begin_payment_return(plan.record.id, paid_at.posted);
             }
         }
         self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
@@ -37,9 +37,10 @@ impl Book {
         }
         // A payment made by the bank costs the customer nothing and does not count as customer activity.
         let is_customer_initiated = self.purposes.spending_timestamps.get(&id) != Some(&Timestamp::ZERO);
-        let spending = if is_customer_initiated { plan.spending } else { Spending::Exempt(Timestamp::ZERO) };
-        self.move_planned(&TransferPlan { spending, ..*plan });
-        if let Some(paid_at) = self.deposits.details.end_return(id) {
+        let spending =
+            if is_customer_initiated { plan.spending } else { SpendingKind::Exempt(Timestamp::ZERO) };
+        self.move_planned_funds(&TransferPlan { spending, ..*plan });
+        if let Some(paid_at) = self.deposits.details.end_payment_return(id) {
             self.restore_interest(plan, [self.deposits.of_account(plan.debit), None], paid_at);
         }
         self.tail.push(&plan.record, [plan.debit, plan.credit]);
@@ -52,7 +53,7 @@ impl Book {
         self.record_outgoing_spending(plan);
         self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
         self.close_pending(plan.record.id);
-        self.burn_for(plan.record.id, plan.record.user_data_32);
+        self.burn_with_reason(plan.record.id, plan.record.user_data_32);
     }
 
     /// Drops an outgoing payment that has moved to another shard together with its payer, leaving no trace
@@ -73,8 +74,8 @@ impl Book {
 
     /// Changes only the pending balances, without writing to history.
     fn move_reserved(&mut self, effect: Effect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
-        effect.on_debit(self.accounts.table.get_mut(slot_to_index(debit)), amount);
-        effect.on_credit(self.accounts.table.get_mut(slot_to_index(credit)), amount);
+        effect.apply_to_debit_account(self.accounts.table.get_mut(slot_to_index(debit)), amount);
+        effect.apply_to_credit_account(self.accounts.table.get_mut(slot_to_index(credit)), amount);
     }
 
     /// Counts a payment as spent on the date of its record, which is the date used if it is reversed. It was

@@ -7,7 +7,7 @@ use crate::book::Book;
 use crate::deposit::register::balance;
 use crate::deposit::{INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use crate::loan::register::customer;
-use crate::plan::{Effect, Spending, TransferPlan};
+use crate::plan::{Effect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::reversal::returned_payment;
 use crate::transfer::TransferFlags;
@@ -47,10 +47,10 @@ impl Book {
         // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
         // bank-generated id.
         let is_cross_shard = plan.record.flags.intersects(TransferFlags::CROSS_SHARD);
-        if is_by_bank || is_cross_shard && plan.spending == Spending::Exempt(Timestamp::ZERO) {
+        if is_by_bank || is_cross_shard && plan.spending == SpendingKind::Exempt(Timestamp::ZERO) {
             return;
         }
-        if let Spending::Reversal(paid_at) = plan.spending {
+        if let SpendingKind::Reversal(paid_at) = plan.spending {
             self.restore_interest(plan, [debited_deposit, credited_deposit], paid_at.posted);
             return self.uncount_payment(plan, credited_deposit, paid_at.posted);
         }

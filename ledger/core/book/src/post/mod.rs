@@ -11,10 +11,10 @@ use crate::journal::NO_SLOT;
 use crate::loan::control::counterparty_control;
 use crate::loan::money::Money;
 use crate::pendings::Pending;
-use crate::plan::{AccountPlan, Effect, Spending, TransferPlan};
+use crate::plan::{AccountPlan, Effect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
-use crate::tail::burned;
+use crate::tail::burned_id_record;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
@@ -51,7 +51,7 @@ impl Book {
         if self.accounts.get(plan.spender()).flags.contains(AccountFlags::RESTRICTED) {
             self.record_spending(plan);
         }
-        self.move_planned(plan);
+        self.move_planned_funds(plan);
         if let Effect::Settle { reserved } = plan.effect
             && reserved != record.amount
         {
@@ -101,7 +101,7 @@ impl Book {
         if self.accounts.get(pending.debit).flags.contains(AccountFlags::RESTRICTED) {
             let record = Transfer { timestamp: now, ..record };
             let [debit, credit] = slots;
-            let spending = Spending::Own;
+            let spending = SpendingKind::Own;
             self.record_spending(&TransferPlan { record, debit, credit, chain: now, effect, spending });
         }
         self.tail.push(&record, slots);
@@ -110,19 +110,20 @@ impl Book {
 
     /// Marks an id as permanently rejected.
     pub(crate) fn burn(&mut self, id: TransferId) {
-        self.burn_for(id, 0);
+        self.burn_with_reason(id, 0);
     }
 
     /// Like [`Book::burn`], but stores the reason in `user_data_32`, because the source shard may request it
     /// again.
     pub(crate) fn burn_leg(&mut self, id: TransferId, status: CreateTransferStatus) {
-        self.burn_for(id, u32::from(status.number()));
+        self.burn_with_reason(id, u32::from(status.number()));
     }
 
     /// Burns an id with a numeric reason; zero means no reason.
-    fn burn_for(&mut self, id: TransferId, reason: u32) {
+    fn burn_with_reason(&mut self, id: TransferId, reason: u32) {
         self.tail.reserve_record();
-        let record = Transfer { user_data_32: reason, ..burned(id, self.tail.last_transfer_timestamp()) };
+        let record =
+            Transfer { user_data_32: reason, ..burned_id_record(id, self.tail.last_transfer_timestamp()) };
         self.tail.push(&record, [NO_SLOT, NO_SLOT]);
     }
 
@@ -136,13 +137,13 @@ impl Book {
         if !self.purposes.spending_timestamps.is_empty() {
             self.purposes.spending_timestamps.remove(&id);
         }
-        self.deposits.details.end_return(id);
+        self.deposits.details.end_payment_return(id);
         self.pendings.close(id)
     }
 
     /// Moves the funds of a planned transfer and updates the affected deposits.
     #[inline]
-    fn move_planned(&mut self, plan: &TransferPlan) {
+    fn move_planned_funds(&mut self, plan: &TransferPlan) {
         let slots = [plan.debit, plan.credit];
         let needs_deposit_update = slots.iter().any(|slot| self.needs_deposit_update(*slot));
         self.move_money(plan.effect, plan.record.amount, slots);
@@ -172,13 +173,13 @@ impl Book {
             self.tail.touch(debit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
-        effect.on_debit(account, amount);
+        effect.apply_to_debit_account(account, amount);
         let account = self.accounts.table.get_mut(slot_to_index(credit));
         if account.reserved != chunk_marker {
             let opening = self.pendings.without_unrecorded(credit, account.balances());
             self.tail.touch(credit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
-        effect.on_credit(account, amount);
+        effect.apply_to_credit_account(account, amount);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::book::Book;
 use crate::loan::register::customer;
-use crate::plan::{Effect, Spending, TransferPlan};
+use crate::plan::{Effect, SpendingKind, TransferPlan};
 use crate::quantity::Timestamp;
 use fen_terms::Day;
 
@@ -13,10 +13,10 @@ impl Book {
         if !self.behaviour().counts_spending_by_origin() {
             return self.record_spending_before_v5(plan);
         }
-        if let (Effect::Reserve(_), Spending::Exempt(counted_at)) = (plan.effect, plan.spending) {
+        if let (Effect::Reserve(_), SpendingKind::Exempt(counted_at)) = (plan.effect, plan.spending) {
             self.purposes.spending_timestamps.insert(plan.record.id, counted_at);
         }
-        if let (Effect::Reserve(_), Spending::Reversal(_)) = (plan.effect, plan.spending) {
+        if let (Effect::Reserve(_), SpendingKind::Reversal(_)) = (plan.effect, plan.spending) {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
         }
         self.purposes.remainders.remove(&plan.record.id);

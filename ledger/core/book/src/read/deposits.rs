@@ -40,7 +40,7 @@ impl Book {
         let matures_on = self.deposits.matures_on(index);
         let accrued = match matures_on {
             _ if !is_open => 0,
-            Some(matures_on) => self.earned_by_term(index, matures_on.min(today), today),
+            Some(matures_on) => self.unposted_term_interest(index, matures_on.min(today), today),
             None => self.earned_since(index, from, today, &balances),
         };
         let wakes_on = Some(record.wakes_on).filter(|on| *on != NEVER);
@@ -67,7 +67,7 @@ impl Book {
 
     /// Returns the interest that a term deposit would receive, beyond what is already posted, if it matured
     /// on a given day. Parts withdrawn early earn less.
-    fn earned_by_term(&self, index: u32, matures_on: Day, today: Day) -> i128 {
+    fn unposted_term_interest(&self, index: u32, matures_on: Day, today: Day) -> i128 {
         let history = self.term_deposit_history(index, today);
         let terms = DepositTerms { term: Some(Term::MaturesOn(matures_on)), ..history.terms.clone() };
         let lines = self.term_interest(&Deposit { terms, ..history }).unwrap_or_default();
@@ -108,11 +108,11 @@ impl Book {
     }
 
     /// Returns a deposit's interest-earning balance before its last change, and now.
-    pub(crate) fn last_balances(&self, index: u32) -> (i128, i128) {
+    pub(crate) fn previous_and_current_balance(&self, index: u32) -> (i128, i128) {
         let record = self.deposits.record(index);
         let current = balance(self.accounts.get(record.account))
             .saturating_sub(self.deposits.non_earning_balance(index));
-        (self.deposits.last_closing(index), current)
+        (self.deposits.last_closing_balance(index), current)
     }
 
     /// Returns the calculator for open savings under the current behaviour version.

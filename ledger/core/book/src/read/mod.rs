@@ -166,7 +166,7 @@ impl Book {
             pendings: self
                 .pendings
                 .of_account(slot)
-                .chain(self.pendings.unrecorded_of(slot, self.accounts.get(slot).balances()))
+                .chain(self.pendings.in_flight_payments_of(slot, self.accounts.get(slot).balances()))
                 .map(open)
                 .collect(),
         })

@@ -41,7 +41,7 @@ impl Book {
             outstanding: Amount::new(claim.outstanding),
             confirmed_on: day(claim.confirmed_on),
             due_on: day(claim.due_on),
-            late: claim.late(),
+            late: claim.late_terms(),
             days_past_due,
             class: Classes::default().class(days_past_due),
             holdings: holdings.collect(),

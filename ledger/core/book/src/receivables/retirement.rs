@@ -14,7 +14,7 @@ use crate::tables::Table;
 use fen_terms::Day;
 
 /// The number of pages whose ids are stored in one step.
-const BATCH_PAGES: usize = 16;
+const PAGES_PER_INDEX_STEP: usize = 16;
 
 impl Receivables {
     pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 2] {
@@ -23,10 +23,10 @@ impl Receivables {
 
     /// Moves the ids and accounts of a batch of old assignments, and of the claims that they confirmed, from memory
     /// to the stored indexes. Returns `false` if no full page of assignments is old enough.
-    pub(crate) fn index_old(&mut self, horizon: Day) -> bool {
+    pub(crate) fn move_old_ids_to_stored_index(&mut self, horizon: Day) -> bool {
         let (table, first) = (&self.assignments, self.assignments.indexed);
         let is_old = |end: &usize| *end <= table.len() && table.read(end - 1).on <= horizon.number();
-        let ends = (1..=BATCH_PAGES).map(|pages| first + pages * per_page::<Assignment>());
+        let ends = (1..=PAGES_PER_INDEX_STEP).map(|pages| first + pages * per_page::<Assignment>());
         let Some(end) = ends.take_while(is_old).last() else { return false };
         let (mut assignment_ids, mut claim_ids, mut accounts) = (Vec::new(), Vec::new(), Vec::new());
         let mut confirmed = self.claims.indexed;

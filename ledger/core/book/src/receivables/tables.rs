@@ -85,7 +85,7 @@ impl Claim {
         Self { held: [half(held), half(held >> 32)], ..self }
     }
 
-    pub(crate) fn late(&self) -> LateTerms {
+    pub(crate) fn late_terms(&self) -> LateTerms {
         LateTerms { penalty_rate: self.penalty_rate, product_id: self.product }
     }
 }

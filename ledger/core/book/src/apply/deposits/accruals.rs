@@ -64,7 +64,7 @@ impl Book {
             if accruals.is_included(index) {
                 let key = self.deposits.accrual_key(index, today);
                 let accruing = Accruing { terms: group_terms_cache.get(key) };
-                let (closing, current) = self.last_balances(index);
+                let (closing, current) = self.previous_and_current_balance(index);
                 let sums = accruals.groups.entry(key).or_default();
                 sums.shares.add(&accruing.shares(closing, before), false);
                 sums.shares.add(&accruing.shares(current, today), true);

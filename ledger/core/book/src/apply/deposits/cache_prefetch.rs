@@ -7,15 +7,15 @@ use crate::slots::hash_of;
 use fen_terms::Day;
 
 /// The number of deposits prefetched together.
-const GROUP: usize = 32;
+const DEPOSITS_PER_PREFETCH: usize = 32;
 
 impl Book {
     /// Prefetches the data needed to settle the next deposits that are due by a day, and returns their
     /// number.
     pub(super) fn prefetch_deposits(&self, due_by: Day) -> usize {
-        let mut slots = [AccountSlot::ZERO; GROUP];
+        let mut slots = [AccountSlot::ZERO; DEPOSITS_PER_PREFETCH];
         let mut count = 0_usize;
-        for (index, slot) in self.deposits.next_to_wake(due_by).zip(&mut slots) {
+        for (index, slot) in self.deposits.deposits_due_by(due_by).zip(&mut slots) {
             *slot = self.deposits.record(index).account;
             count = count.saturating_add(1);
         }

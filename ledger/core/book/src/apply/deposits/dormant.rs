@@ -10,7 +10,7 @@ use fen_terms::Day;
 impl Book {
     /// Checks a limited number of deposits that may be dormant at the start of a day, and returns how many
     /// were checked.
-    pub(super) fn find_dormant(&mut self, next_day: Day, budget: usize) -> usize {
+    pub(super) fn run_dormancy_checks(&mut self, next_day: Day, budget: usize) -> usize {
         let mut count = 0_usize;
         while count < budget {
             let Some(index) = self.deposits.next_dormancy_check(next_day) else { break };

@@ -73,7 +73,7 @@ impl Due {
 impl Book {
     /// Debits an account's charges as far as its funds allow, less the fees for payments that have since been
     /// reversed. If that refund is larger, the difference is credited to the account.
-    pub(super) fn charge(
+    pub(super) fn post_charges(
         &mut self,
         index: u32,
         charges: Amount,
@@ -238,7 +238,7 @@ impl Book {
             let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
             self.deposits.wake_on(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
-        count.saturating_add(self.find_dormant(next_day, budget.saturating_sub(count)))
+        count.saturating_add(self.run_dormancy_checks(next_day, budget.saturating_sub(count)))
     }
 
     /// Settles a term deposit that has interest due or matures. Returns `false` if the account rejects the
@@ -255,7 +255,7 @@ impl Book {
         };
         lines.retain(|line| line.on <= today);
         let due = self.amounts_due(index, &lines);
-        if !self.post_due(index, due, timestamp, prefetch) {
+        if !self.post_interest_due(index, due, timestamp, prefetch) {
             return false;
         }
         // An early withdrawal is settled on its own day. The remaining balance continues in its regular
@@ -337,12 +337,16 @@ impl Book {
         let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
         let deposit = Deposit { closed_on: is_early.then_some(today), ..history };
         let due = self.amounts_due(index, &self.term_interest(&deposit).map_err(Status::Terms)?);
-        if self.post_due(index, due, timestamp, prefetch) { Ok(()) } else { Err(Status::InterestRefused) }
+        if self.post_interest_due(index, due, timestamp, prefetch) {
+            Ok(())
+        } else {
+            Err(Status::InterestRefused)
+        }
     }
 
     /// Posts interest, tax and penalty as one linked chain. Returns `false`, and posts nothing, if the
     /// account rejects them.
-    pub(super) fn post_due(
+    pub(super) fn post_interest_due(
         &mut self,
         index: u32,
         due: Due,

@@ -79,19 +79,20 @@ impl Book {
         let (id, posting) = (product.id, product.terms.posting);
         self.deposits.put(product);
         if self.behaviour().starts_posting_dates_with_version() {
-            self.begin_version(id, existing.is_some_and(|existing| existing != posting));
+            self.activate_product_version(id, existing.is_some_and(|existing| existing != posting));
         }
         Status::Created
     }
 
     /// Records the date from which a product's newest version is in force. If it changes the posting dates,
     /// reschedules all of the product's savings deposits.
-    fn begin_version(&mut self, id: u128, posting_dates_changed: bool) {
+    fn activate_product_version(&mut self, id: u128, posting_dates_changed: bool) {
         let Some((version, _)) = self.deposits.product(id) else { return };
         if let Some(today) = self.loans.business_date {
             self.deposits.details.set_effective_on(version, today);
         }
-        let savings = if posting_dates_changed { self.deposits.savings_under(id) } else { Vec::new() };
+        let savings =
+            if posting_dates_changed { self.deposits.open_savings_accounts_of(id) } else { Vec::new() };
         for index in savings {
             let next = self.next_posting(index, self.loans.today());
             self.deposits.wake_on(index, next);
@@ -121,7 +122,7 @@ impl Book {
             from: from.number(),
             since: on.number(),
             wakes_on: NEVER,
-            state: if renews { OPEN | RENEWS } else { OPEN } | self.month_charged_before(slot, on),
+            state: if renews { OPEN | RENEWS } else { OPEN } | self.month_charged_flag_at_reopening(slot, on),
             ..DepositRecord::default()
         };
         self.deposits.open(record);
@@ -150,7 +151,7 @@ impl Book {
         if account.flags.contains(AccountFlags::CLOSED) {
             return Err(Status::AccountAlreadyClosed);
         }
-        let on = self.deposit_day(operation);
+        let on = self.deposit_operation_date(operation);
         if let Some(index) =
             self.deposits.of_account(slot).filter(|index| self.deposits.record(*index).is_open())
         {
@@ -178,7 +179,7 @@ impl Book {
 
     /// Returns the date of an operation, which must be the business date. A bank's first operation sets that
     /// date.
-    fn deposit_day(&self, operation: &AgreementOrder) -> Result<Day, Status> {
+    fn deposit_operation_date(&self, operation: &AgreementOrder) -> Result<Day, Status> {
         let requested = Some(operation.effective_on.get()).filter(|number| *number != 0);
         let requested =
             requested.map(|number| Day::from_number(number).ok_or(Status::DateOutOfRange)).transpose()?;
@@ -204,7 +205,7 @@ impl Book {
         if self.deposits.is_dormant(slot) {
             return Status::DepositIsDormant;
         }
-        let today = match self.deposit_day(operation) {
+        let today = match self.deposit_operation_date(operation) {
             Ok(today) => today,
             Err(status) => return status,
         };
@@ -221,7 +222,7 @@ impl Book {
         self.deposits.details.clear_deposit(index);
         self.deposits.remove_paid_interest(index);
         let charges_month_once = self.behaviour().charges_each_month_once();
-        let state = if charges_month_once { self.month_charged_at_close(index, today) } else { 0 };
+        let state = if charges_month_once { self.month_charged_flag_at_close(index, today) } else { 0 };
         let record = self.deposits.record_mut(index);
         record.state = state;
         record.from = today.number();

@@ -33,7 +33,7 @@ impl Book {
     /// Updates the non-compounding interest in a deposit's record.
     pub(super) fn refresh_uncompounded_interest(&mut self, index: u32) {
         let balance = balance(self.accounts.get(self.deposits.record(index).account));
-        self.deposits.refresh_idle(index, balance);
+        self.deposits.refresh_non_earning_interest(index, balance);
     }
 
     /// Records interest, net of tax, that was posted at day-end and does not compound.
@@ -57,7 +57,10 @@ impl Book {
         }
         let record = *self.deposits.record(index);
         let has_overdraft_interest = self.deposits.version(record.version).terms.overdraft.is_some();
-        if self.deposits.update_paid_interest(index, |paid| paid.bound(has_overdraft_interest)) {
+        if self
+            .deposits
+            .update_paid_interest(index, |paid| paid.clamp_non_earning_interest(has_overdraft_interest))
+        {
             return self.refresh_uncompounded_interest(index);
         }
         let lower_bound = if has_overdraft_interest { 0 } else { record.idle.min(0) };

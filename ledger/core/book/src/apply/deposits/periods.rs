@@ -28,7 +28,7 @@ pub(crate) struct OpenPeriod {
 }
 
 /// Adds an amount to all balances from a day on.
-fn add_from(balances: &mut Vec<(Day, i128)>, from: Day, amount: i128) {
+fn add_to_balances_from(balances: &mut Vec<(Day, i128)>, from: Day, amount: i128) {
     let position = balances.partition_point(|(on, _)| *on < from);
     if balances.get(position).is_none_or(|(on, _)| *on > from) {
         let before = position.checked_sub(1).and_then(|before| balances.get(before));
@@ -168,13 +168,13 @@ impl Book {
             Err(_) if behaviour.retries_failed_interest_postings() => return false,
             Err(_) => self.charges_only(index, &period, &balances),
         };
-        if !self.post_due(index, due, timestamp, prefetch) {
+        if !self.post_interest_due(index, due, timestamp, prefetch) {
             return false;
         }
         if behaviour.charges_each_month_once() {
             self.deposits.details.record_overdrawn(index, charged);
         }
-        let first_needed_day = self.first_needed_day(period.version, end.to);
+        let first_needed_day = self.first_balance_day_needed(period.version, end.to);
         let (uncompounded, net) = (self.deposits.record(index).idle, due.net());
         if behaviour.compounds_from_period_end() && end.compounds {
             // The interest compounds from the first day of the next period, however late it is booked.
@@ -198,7 +198,7 @@ impl Book {
         } else {
             self.track_paid_interest(index, self.value_dated_balance(index).saturating_sub(net));
         }
-        self.charge(index, periodic_charges, timestamp, prefetch);
+        self.post_charges(index, periodic_charges, timestamp, prefetch);
         if !is_paid_first && !end.compounds {
             self.add_uncompounded_interest(index, net);
         }
@@ -210,7 +210,7 @@ impl Book {
 
     /// Returns the first day whose balance is needed by the period that starts on the given day. A half month
     /// uses the previous day's balance.
-    fn first_needed_day(&self, version: u32, period_start: Day) -> Day {
+    fn first_balance_day_needed(&self, version: u32, period_start: Day) -> Day {
         let uses_previous_day = self.deposits.version(version).terms.balance == BalanceRule::HalfMonths;
         if uses_previous_day && self.behaviour() >= Behaviour::FOURTH {
             day_before(period_start)
@@ -252,20 +252,20 @@ impl Book {
             if period.end.is_some_and(|end| end.compounds) && self.behaviour().compounds_from_period_end() {
                 // Interest that could not be posted in time compounds from the end of its period, whether it
                 // is positive or negative.
-                let since = self.first_needed_day(period.version, period.to);
-                add_from(&mut balances, since, core::mem::take(&mut awaiting_compounding));
+                let since = self.first_balance_day_needed(period.version, period.to);
+                add_to_balances_from(&mut balances, since, core::mem::take(&mut awaiting_compounding));
             }
             from = period.to;
             if from >= today {
                 break period.version;
             }
         };
-        if !self.post_due(index, due, timestamp, prefetch) {
+        if !self.post_interest_due(index, due, timestamp, prefetch) {
             return Err(Status::InterestRefused);
         }
         if self.behaviour() >= Behaviour::FOURTH {
             self.deposits.record_mut(index).version = version;
-            self.charge(index, periodic_charges, timestamp, prefetch);
+            self.post_charges(index, periodic_charges, timestamp, prefetch);
         }
         Ok(())
     }
@@ -283,7 +283,7 @@ impl Book {
     }
 
     /// Returns the [`MONTH_CHARGED`] flag if the fee for the month of a deposit's last day has been charged.
-    pub(super) fn month_charged_at_close(&self, index: u32, today: Day) -> u32 {
+    pub(super) fn month_charged_flag_at_close(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
         let opened_on = day(record.opened_on);
         let is_charged = !self.deposits.version(record.version).charges.monthly.is_zero();
@@ -299,7 +299,7 @@ impl Book {
 
     /// Returns the flag that shows whether a previous product already charged the account for the month in
     /// which it becomes a deposit again.
-    pub(super) fn month_charged_before(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
+    pub(super) fn month_charged_flag_at_reopening(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
         let before =
             self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
         if before == Some(month(on)) { MONTH_CHARGED } else { 0 }

@@ -37,7 +37,7 @@ use fen_deposits::{
 use fen_terms::Day;
 
 /// Returns whether the interest on an amount is independent of the rest of the balance.
-fn is_linear(terms: &DepositTerms) -> bool {
+fn has_linear_interest(terms: &DepositTerms) -> bool {
     let has_one_rate = terms.tiers.len() == 1 && terms.changes.iter().all(|change| change.tiers.len() == 1);
     has_one_rate
         && terms.balance == BalanceRule::EndOfDay
@@ -66,7 +66,7 @@ impl ValueDateMove {
 
     /// Returns the resulting change to the deposit's recorded daily balances.
     fn to_change(&self, paid: &PaidInterest, today: Day) -> ValueDateChange {
-        paid.revalued(self.payment, self.amount, (self.from, self.to), today)
+        paid.value_date_change(self.payment, self.amount, (self.from, self.to), today)
     }
 }
 
@@ -147,7 +147,7 @@ impl Book {
         };
         self.remove_from_accruals(deposit_index);
         let mut timestamp = before;
-        if !self.post_due(deposit_index, due, &mut timestamp, prefetch) {
+        if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
             return Status::InterestRefused;
         }
         if self.deposits.version(record.version).terms.compounding != Compounding::None {
@@ -193,8 +193,9 @@ impl Book {
         let historical = self.terms_of_posted_periods(movement_change.deposit_index, first);
         let terms = historical.as_ref().or(specified.and(Some(current))).ok_or(Status::InterestIsPosted)?;
         // A caller with the account's history can calculate the difference exactly.
-        let specified = specified
-            .filter(|_| self.behaviour().applies_explicit_interest_corrections() || !is_linear(terms));
+        let specified = specified.filter(|_| {
+            self.behaviour().applies_explicit_interest_corrections() || !has_linear_interest(terms)
+        });
         let tracked =
             self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
         let overdrafts = &self.deposits.details.past_overdrafts;
@@ -206,7 +207,7 @@ impl Book {
                 self.correction_by_value_days(terms, from, (movement_change, paid)).unwrap_or_default()
             }
             (None, None)
-                if is_linear(terms)
+                if has_linear_interest(terms)
                     && !overdrafts.may_have_discarded_ranges(movement_change.deposit_index, first) =>
             {
                 self.interest_on_moved_amount(terms, from, movement_change).map_err(Status::Terms)?

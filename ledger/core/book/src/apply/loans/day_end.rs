@@ -5,7 +5,7 @@
 //! posted from per-product totals (`unbilled`). Loans are processed in chunks, with customer events running
 //! in between. The result does not depend on the chunk size.
 
-use super::accrued;
+use super::accrued_interest_change;
 use super::look_ahead::PREFETCH_GROUP;
 use super::posting::{LastTimestamp, Posting, PostingTags};
 use crate::bank_ids::{Originator, bank_id};
@@ -49,7 +49,8 @@ impl Book {
             return reply(self, LoanStatus::DateOutOfRange, true, 0);
         };
         // A month-end has a budget of its own, so that `loans_max` does not affect where it pauses.
-        let (was_recording, mut month_end_budget) = (self.collections.recording().is_some(), CHUNK_LOANS);
+        let (was_recording, mut month_end_budget) =
+            (self.collections.pending_month_end_as_of().is_some(), CHUNK_LOANS);
         if !self.resume_month_end(&mut month_end_budget) {
             return reply(self, LoanStatus::Created, false, 0);
         }
@@ -73,7 +74,7 @@ impl Book {
                 return reply(self, LoanStatus::Created, false, loans);
             }
             self.skip_to_day_before(day, timestamp);
-            let touched = self.roll_batch(day, budget, &mut timestamp, prefetch);
+            let touched = self.roll_loans_forward(day, budget, &mut timestamp, prefetch);
             loans = loans.saturating_add(u32::try_from(touched).unwrap_or(u32::MAX));
             budget = budget.saturating_sub(touched);
             if self.loans.first_wake().is_some_and(|next| next <= day) {
@@ -161,7 +162,7 @@ impl Book {
             .collect();
         let closed = day.plus_days(-1).unwrap_or(day);
         for (product, accrual) in &changes {
-            let change = accrued(*accrual);
+            let change = accrued_interest_change(*accrual);
             self.post_product_total(*product, &change, closed, timestamp, prefetch);
             let versions =
                 self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
@@ -194,7 +195,7 @@ impl Book {
 
     /// Rolls at most `budget` loans forward to `day`. Collects what was due the day before, then bills and
     /// ages.
-    fn roll_batch(
+    fn roll_loans_forward(
         &mut self,
         day: Day,
         budget: usize,
@@ -214,7 +215,7 @@ impl Book {
             self.collect(*slot, day, timestamp, prefetch);
             self.write_off_by_rule(*slot, day, timestamp, prefetch);
             let product_id = self.loans.register.agreement(*slot).product_id;
-            let change = self.roll(*slot, day);
+            let change = self.roll_loan_forward(*slot, day);
             self.schedule_relief(self.loans.register.record(*slot).id, day);
             changes.entry(product_id).or_default().add(&change);
         }
@@ -226,9 +227,9 @@ impl Book {
     }
 
     /// Rolls one loan forward to a day and returns the change in its position.
-    fn roll(&mut self, slot: LoanSlot, day: Day) -> Position {
+    fn roll_loan_forward(&mut self, slot: LoanSlot, day: Day) -> Position {
         let Self { loans, accounts, .. } = self;
-        if let Some(mut run) = loans.register.run(slot) {
+        if let Some(mut run) = loans.register.compact_loan(slot) {
             let (before, earned_before) = (run.position(), run.unbilled());
             run.advance_to(day);
             let change = run.position().since(&before);
@@ -295,7 +296,7 @@ impl Book {
         else {
             return;
         };
-        let since = if let Some(run) = self.loans.register.run(slot) {
+        let since = if let Some(run) = self.loans.register.compact_loan(slot) {
             run.overdue_since(day)
         } else {
             let loan = self.loans.loan_at(slot, &self.accounts);
@@ -316,7 +317,7 @@ impl Book {
 
     /// Returns the unpaid amount of a loan that was due on or before a day.
     pub(super) fn due_through(&self, slot: LoanSlot, day: Day) -> Money {
-        if let Some(mut run) = self.loans.register.run(slot) {
+        if let Some(mut run) = self.loans.register.compact_loan(slot) {
             run.advance_to(self.loans.today());
             return run.due_through(day);
         }

@@ -13,7 +13,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::loan::codes::{CONTROL_CODE, EVENT_CODE};
-use crate::loan::command::{DECODES, LoanCommand, LoanReply, Orders};
+use crate::loan::command::{DECODE_INVARIANT, LoanCommand, LoanOrderDecoder, LoanReply};
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
 use crate::loan::order::{DUE, LoanAction, LoanOrder};
@@ -41,10 +41,10 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> LoanReply {
-        if let Some(operations) = Orders::of(body) {
+        if let Some(operations) = LoanOrderDecoder::of(body) {
             return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
         }
-        match LoanCommand::decode(body).expect(DECODES) {
+        match LoanCommand::decode(body).expect(DECODE_INVARIANT) {
             LoanCommand::PutProduct(product) => {
                 let status = self.put_product(&product, timestamp, prefetch);
                 LoanReply::Product(Outcome { timestamp, status })
@@ -92,7 +92,7 @@ impl Book {
     /// Applies loan operations in sequence.
     pub(super) fn apply_loan_operations(
         &mut self,
-        mut operations: Orders<'_>,
+        mut operations: LoanOrderDecoder<'_>,
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<Outcome<LoanStatus>> {
@@ -104,7 +104,7 @@ impl Book {
         loop {
             group.extend(operations.by_ref().take(PREFETCH_GROUP));
             if group.is_empty() {
-                assert!(operations.is_at_end(), "{DECODES}");
+                assert!(operations.is_at_end(), "{DECODE_INVARIANT}");
                 return outcomes;
             }
             self.prefetch_operations(&group);
@@ -133,7 +133,7 @@ impl Book {
             return Outcome { timestamp, status };
         }
         self.loans.fill_defaults(operation, timestamp);
-        self.record_month_end_of(operation.loan_id);
+        self.record_month_end_before_change(operation.loan_id);
         self.resolve_due_amount(operation);
         let planner = Planner {
             loans: &self.loans,
@@ -156,7 +156,7 @@ impl Book {
                     Outcome { timestamp, status: LoanStatus::Created }
                 }
                 Err(status) => {
-                    self.burn_event(operation.id, status);
+                    self.burn_event_id(operation.id, status);
                     Outcome { timestamp, status }
                 }
             },
@@ -235,7 +235,7 @@ impl Book {
             day: operation.effective_on.get(),
         };
         let mut change = plan.change;
-        change.add(&accrued(plan.accrued));
+        change.add(&accrued_interest_change(plan.accrued));
         let last_leg = self.sale_result_leg(plan, timestamp, prefetch)?;
         if last_leg.is_some() {
             change[Role::Sold] -= plan.sale_gain;
@@ -255,7 +255,7 @@ impl Book {
 
     /// Burns the id of an event that was rejected because of current balances, unless the rejection of its
     /// first transfer already did so.
-    fn burn_event(&mut self, id: u128, status: LoanStatus) {
+    fn burn_event_id(&mut self, id: u128, status: LoanStatus) {
         use LoanStatus::{AccountAlreadyClosed, ExceedsCredits, ExceedsDebits};
         let id = TransferId::new(id);
         let is_transient = [AccountAlreadyClosed, ExceedsCredits, ExceedsDebits].contains(&status)
@@ -272,7 +272,7 @@ impl Book {
         let Self { loans, accounts, .. } = self;
         loans.business_date = Some(plan.today);
         let versions = loans.products.get_mut(&plan.product_id).expect("a planned event's product exists");
-        versions.posted.add(&accrued(plan.accrued));
+        versions.posted.add(&accrued_interest_change(plan.accrued));
         versions.accruals.posted += plan.accrued;
         match plan.entry {
             RegisterUpdate::CompactState { target, compact, wakes_on, unbilled: (before, after) } => {
@@ -316,7 +316,7 @@ impl Book {
 }
 
 /// Returns the change to a product's control accounts for accrued, unbilled interest.
-pub(super) fn accrued(interest: Money) -> Position {
+pub(super) fn accrued_interest_change(interest: Money) -> Position {
     let mut position = Position::default();
     if !interest.is_zero() {
         position[Role::InterestAccrued] = interest;

@@ -16,7 +16,7 @@ use crate::loan::control::{Leg, Position, legs, legs_before_v5, legs_by_role};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::status::LoanStatus;
-use crate::plan::{Effect, Spending, TransferPlan, View};
+use crate::plan::{Effect, SpendingKind, TransferPlan, View};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
@@ -120,11 +120,11 @@ impl Book {
         if chain.tags.first_id.is_some_and(|id| view.record(TransferId::new(id)).is_some()) {
             return false;
         }
-        external.is_none_or(|(slot, money)| self.may_move(slot, money))
+        external.is_none_or(|(slot, money)| self.account_accepts_posting(slot, money))
     }
 
     /// Returns whether an account may be debited (positive) or credited (negative) by this amount.
-    fn may_move(&self, slot: AccountSlot, money: Money) -> bool {
+    fn account_accepts_posting(&self, slot: AccountSlot, money: Money) -> bool {
         let account = self.accounts.get(slot);
         let sum = |one: Amount, other: Amount| one.get().saturating_add(other.get());
         let debits = sum(account.debits_posted, account.debits_pending);
@@ -237,7 +237,7 @@ impl Chain<'_> {
             credit: leg.credit,
             chain: self.timestamp(0),
             effect: Effect::Post,
-            spending: Spending::Exempt(Timestamp::ZERO),
+            spending: SpendingKind::Exempt(Timestamp::ZERO),
         }
     }
 }

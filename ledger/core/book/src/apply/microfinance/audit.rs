@@ -11,7 +11,7 @@ use crate::microfinance::view::TakingsSummary;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The control accounts that takings loans and provision relief post to.
-const ROLES: [Role; 6] = [
+const MICROFINANCE_CONTROL_ROLES: [Role; 6] = [
     Role::Principal,
     Role::InterestIncome,
     Role::WrittenOff,
@@ -121,7 +121,9 @@ impl Book {
         }
         for (id, versions) in &self.loans.products {
             let sum = sums.remove(id).unwrap_or_default();
-            for role in ROLES.into_iter().filter(|role| sum[*role] != versions.settled[*role]) {
+            for role in
+                MICROFINANCE_CONTROL_ROLES.into_iter().filter(|role| sum[*role] != versions.settled[*role])
+            {
                 errors.push(format!(
                     "product {id}: takings loans and cover total {:?} in {role}, but {:?} was posted",
                     sum[role], versions.settled[role]

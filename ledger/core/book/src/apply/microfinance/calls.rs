@@ -4,7 +4,7 @@
 //! amount cannot be called again.
 
 use super::lookups::Exposure;
-use super::{Applied, require};
+use super::{OperationResult, require};
 use crate::agreement::status::AgreementStatus;
 use crate::bank_ids::{Originator, bank_id};
 use crate::book::Book;
@@ -19,7 +19,10 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 
 /// Divides an amount equally. The part that a member cannot pay is divided among those with more funds.
-fn divide(mut amount: Money, mut funds: Vec<(Money, SecurityLink)>) -> Vec<(SecurityLink, Money)> {
+fn divide_among_members(
+    mut amount: Money,
+    mut funds: Vec<(Money, SecurityLink)>,
+) -> Vec<(SecurityLink, Money)> {
     funds.sort_by_key(|(available, _)| *available);
     let mut remaining = i128::try_from(funds.len()).unwrap_or(i128::MAX);
     let mut parts = Vec::new();
@@ -49,12 +52,12 @@ impl Book {
         ids: (AccountId, LoanId),
         guarantor: AccountId,
         context: (Timestamp, &Prefetch),
-    ) -> Applied {
+    ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let link = loan.link(guarantor, PartyRole::Guarantor);
         let liability = self.liability(&link).ok_or(Status::GuaranteeNotFound)?;
-        let callable =
-            self.callable(guarantor, loan.id, liability) - self.microfinance.remote.state(&link).called;
+        let callable = self.callable_amount(guarantor, loan.id, liability)
+            - self.microfinance.remote.state(&link).called;
         let amount = self.uncalled_arrears(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
         self.call_party(&loan, (link, amount), context)
@@ -64,7 +67,7 @@ impl Book {
         &mut self,
         ids: (AccountId, LoanId),
         (mut after, prefetch): (Timestamp, &Prefetch),
-    ) -> Applied {
+    ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let leader = self.microfinance.secured.get(&loan.id).and_then(|security| security.group);
         let members = self.microfinance.members_of(leader.ok_or(Status::GroupNotFound)?);
@@ -76,7 +79,7 @@ impl Book {
         };
         let funds = members.iter().filter(|member| **member != loan.account_id).map(funds_of).collect();
         let mut result = Err(Status::NothingToCall.into());
-        for part in divide(self.uncalled_arrears(&loan)?, funds) {
+        for part in divide_among_members(self.uncalled_arrears(&loan)?, funds) {
             // The call has succeeded once any member has paid.
             result = result.or(self.call_party(&loan, part, (after, prefetch)));
             after = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
@@ -89,7 +92,7 @@ impl Book {
         loan: &Exposure,
         (link, amount): (SecurityLink, Money),
         context: (Timestamp, &Prefetch),
-    ) -> Applied {
+    ) -> OperationResult {
         if self.is_local(link.party) {
             return self.repay_from_party(loan, (link, amount), context);
         }
@@ -104,7 +107,7 @@ impl Book {
         loan: &Exposure,
         (link, amount): (SecurityLink, Money),
         (after, prefetch): (Timestamp, &Prefetch),
-    ) -> Applied {
+    ) -> OperationResult {
         let is_local = self.is_local(link.party);
         let account_id = if is_local { link.party } else { control_account(loan.product_id, Role::Clearing) };
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;

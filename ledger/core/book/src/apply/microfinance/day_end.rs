@@ -7,7 +7,7 @@ use crate::day_end_item::DayEndTask;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::microfinance::register::LoanKey;
+use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::security::pro_rata;
 use crate::microfinance::{PROVISION_CODE, TAKINGS_REPAYMENT_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
@@ -37,7 +37,7 @@ impl Book {
         budget
     }
 
-    fn roll_takings_loan(&mut self, key: LoanKey, day: Day, after: Timestamp) -> Timestamp {
+    fn roll_takings_loan(&mut self, key: TakingsLoanKey, day: Day, after: Timestamp) -> Timestamp {
         if !self.accounts.serves(self.accounts.get(key.0).id) {
             self.microfinance.unschedule(key);
             return after;

@@ -2,7 +2,7 @@
 //! secures. A book knows only its own members' accounts and loans; the other shards check theirs beforehand.
 
 use super::lookups::Exposure;
-use super::{Applied, require};
+use super::{OperationResult, require};
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
 use crate::loan::order::LoanId;
@@ -43,7 +43,7 @@ impl Book {
         if is_overdue { Err(Status::GroupInArrears) } else { Ok(()) }
     }
 
-    pub(super) fn set_group(&mut self, leader: AccountId, others: &[AccountId]) -> Applied {
+    pub(super) fn set_group(&mut self, leader: AccountId, others: &[AccountId]) -> OperationResult {
         let ledger = self.accounts.get(self.eligible_account(leader)?).ledger;
         let members: Vec<AccountId> =
             if others.is_empty() { Vec::new() } else { [leader].iter().chain(others).copied().collect() };
@@ -88,7 +88,7 @@ impl Book {
         }
     }
 
-    pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> Applied {
+    pub(super) fn secure_by_group(&mut self, ids: (AccountId, LoanId)) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let leader = self.microfinance.leader_of(loan.account_id).ok_or(Status::GroupNotFound)?;
         let is_secured = self.microfinance.secured.get(&loan.id).is_some_and(|one| one.group.is_some());

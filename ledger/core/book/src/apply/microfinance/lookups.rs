@@ -8,9 +8,9 @@ use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
 use crate::loan::view::LoanState;
 use crate::microfinance::Microfinance;
-use crate::microfinance::register::LoanKey;
+use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::remote::{LinkRequest, PartyCommitment, PartyRole, SecurityLink};
-use crate::microfinance::security::{ItemKey, LoanSecurity};
+use crate::microfinance::security::{CollateralKey, LoanSecurity};
 use crate::microfinance::takings::percent_of;
 use crate::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
@@ -57,7 +57,7 @@ impl Book {
     }
 
     /// Returns a takings loan's summary, unless it has moved to another shard.
-    fn takings_summary(&self, key: LoanKey) -> Option<TakingsSummary> {
+    fn takings_summary(&self, key: TakingsLoanKey) -> Option<TakingsSummary> {
         let (loan, account) = (self.microfinance.loan(key), self.accounts.read(key.0));
         if !self.accounts.serves(account.id) {
             return None;
@@ -171,8 +171,13 @@ impl Book {
         Money::from_minor(hold.map_or(0, |hold| hold.amount.get()).min(liability.to_amount().get()))
     }
 
-    /// Returns the part of that hold that the account's balance covers after all other holds.
-    pub(super) fn callable_locally(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+    /// Returns the part of a guarantor's hold that the account's balance covers after all other holds.
+    pub(super) fn local_callable_amount(
+        &self,
+        guarantor: AccountId,
+        loan_id: LoanId,
+        liability: Money,
+    ) -> Money {
         let held = self.held_locally(guarantor, loan_id, liability);
         self.accounts.slot_of(guarantor).map_or(Money::ZERO, |slot| held.min(self.free_funds(slot, held)))
     }
@@ -184,9 +189,9 @@ impl Book {
     }
 
     /// Returns the part of a guarantor's liability that their held savings cover, on whichever shard they are.
-    pub(super) fn callable(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+    pub(super) fn callable_amount(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
         if self.is_local(guarantor) {
-            return self.callable_locally(guarantor, loan_id, liability);
+            return self.local_callable_amount(guarantor, loan_id, liability);
         }
         self.reported_available(loan_id, guarantor, PartyRole::Guarantor).unwrap_or(liability).min(liability)
     }
@@ -194,8 +199,9 @@ impl Book {
     /// Returns a loan's cover from guarantees and from collateral.
     fn cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
         let guarantees = security.guarantees.iter();
-        let held =
-            guarantees.map(|(guarantor, guarantee)| self.callable(*guarantor, id, guarantee.held)).sum();
+        let held = guarantees
+            .map(|(guarantor, guarantee)| self.callable_amount(*guarantor, id, guarantee.held))
+            .sum();
         let pledges = security.pledges.keys().filter_map(|key| self.pledge_view(id, *key));
         (held, pledges.map(|pledge| pledge.cover).sum())
     }
@@ -224,7 +230,7 @@ impl Book {
             held: if self.is_local(guarantor) {
                 self.held_locally(guarantor, loan_id, guarantee.held)
             } else {
-                self.callable(guarantor, loan_id, guarantee.held)
+                self.callable_amount(guarantor, loan_id, guarantee.held)
             },
             called: guarantee.called,
         })
@@ -238,7 +244,7 @@ impl Book {
     }
 
     /// Iterates over an item's pledges for loans on other shards.
-    fn remote_pledge_views(&self, key: ItemKey) -> impl Iterator<Item = PledgeView> + '_ {
+    fn remote_pledge_views(&self, key: CollateralKey) -> impl Iterator<Item = PledgeView> + '_ {
         self.microfinance.remote.commitments_of(key.0, PartyRole::Owner(key.1)).map(move |one| PledgeView {
             loan_id: one.link.loan_id,
             owner_account_id: key.0,
@@ -248,7 +254,7 @@ impl Book {
         })
     }
 
-    fn pledge_view(&self, loan_id: LoanId, key: ItemKey) -> Option<PledgeView> {
+    fn pledge_view(&self, loan_id: LoanId, key: CollateralKey) -> Option<PledgeView> {
         let security = self.microfinance.secured.get(&loan_id)?;
         let amount = *security.pledges.get(&key)?;
         let cover = if security.is_owed {

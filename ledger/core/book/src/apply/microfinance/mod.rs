@@ -20,7 +20,7 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
 
 /// The result of an operation. The error is any status other than `Created`, including `Exists`.
-type Applied = Result<(), AgreementStatus>;
+type OperationResult = Result<(), AgreementStatus>;
 
 impl From<MicrofinanceStatus> for AgreementStatus {
     fn from(status: MicrofinanceStatus) -> Self {
@@ -29,11 +29,11 @@ impl From<MicrofinanceStatus> for AgreementStatus {
 }
 
 /// Returns an error with the status unless the condition holds.
-fn require(condition: bool, status: impl Into<AgreementStatus>) -> Applied {
+fn require(condition: bool, status: impl Into<AgreementStatus>) -> OperationResult {
     if condition { Ok(()) } else { Err(status.into()) }
 }
 
-fn check_id(id: u128) -> Applied {
+fn check_id(id: u128) -> OperationResult {
     require(id != 0, AgreementStatus::IdMustNotBeZero)?;
     require(id != u128::MAX, AgreementStatus::IdMustNotBeIntMax)
 }
@@ -48,7 +48,8 @@ impl Book {
         prefetch: &Prefetch,
     ) -> AgreementStatus {
         let payment = action.loan_id().zip(action.payment_id());
-        if let Some(status) = payment.and_then(|key| self.retried_payment(operation.account_id, key, action))
+        if let Some(status) =
+            payment.and_then(|key| self.retried_payment_status(operation.account_id, key, action))
         {
             return status;
         }
@@ -69,7 +70,7 @@ impl Book {
     }
 
     /// Returns the status of a payment whose id was already used on its loan.
-    fn retried_payment(
+    fn retried_payment_status(
         &self,
         account: AccountId,
         key: (u128, u128),
@@ -91,7 +92,7 @@ impl Book {
         action: &Action,
         after: Timestamp,
         prefetch: &Prefetch,
-    ) -> Applied {
+    ) -> OperationResult {
         match action {
             Action::Disburse { loan_id, product_id, terms } => {
                 self.disburse_takings_loan(account, (*loan_id, *product_id), terms, after)

@@ -7,9 +7,9 @@ use crate::loan::control::{Position, Role, legs};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
-use crate::microfinance::register::LoanKey;
+use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
-use crate::plan::{Effect, Spending, TransferPlan};
+use crate::plan::{Effect, SpendingKind, TransferPlan};
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
@@ -84,7 +84,7 @@ impl Book {
                 timestamp,
                 ..Transfer::default()
             };
-            let (debit, credit, spending) = (leg.debit, leg.credit, Spending::Exempt(Timestamp::ZERO));
+            let (debit, credit, spending) = (leg.debit, leg.credit, SpendingKind::Exempt(Timestamp::ZERO));
             self.post(&TransferPlan { record, debit, credit, chain, effect: Effect::Post, spending });
         }
         self.leg_buffer = buffer;
@@ -99,7 +99,7 @@ impl Book {
                 self.loans.register.slot_of(id).map(|slot| self.loans.posted_state(slot, &self.accounts));
             posted.map_or(Money::ZERO, |(position, _)| -position[Role::Provision])
         };
-        self.microfinance.take_relief_off(id, change, &provision)
+        self.microfinance.deduct_relief_from_release(id, change, &provision)
     }
 
     pub(crate) fn record_relief_reduction(
@@ -120,7 +120,7 @@ impl Book {
     /// it. Returns the last timestamp used.
     pub(super) fn change_takings_loan(
         &mut self,
-        key: LoanKey,
+        key: TakingsLoanKey,
         details: PostingDetails,
         change: &dyn Fn(&mut TakingsLoan),
     ) -> Timestamp {
@@ -131,7 +131,7 @@ impl Book {
     /// Like [`Book::change_takings_loan`], given the position that was posted before.
     pub(super) fn post_takings_loan(
         &mut self,
-        key: LoanKey,
+        key: TakingsLoanKey,
         before: &Position,
         details: PostingDetails,
         change: &dyn Fn(&mut TakingsLoan),
@@ -151,7 +151,8 @@ impl Book {
             }
             self.microfinance.calendar.extend(wakes_on.map(|day| (day, key)));
         }
-        let relief = self.microfinance.take_relief_off(ids.1, &mut difference, &|| provision_before);
+        let relief =
+            self.microfinance.deduct_relief_from_release(ids.1, &mut difference, &|| provision_before);
         self.microfinance.reduce_relief(ids.1, relief);
         let last = self.post_to_product(ids, &difference, details);
         self.update_security(ids.1);

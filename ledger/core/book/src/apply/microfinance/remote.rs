@@ -18,7 +18,7 @@ fn envelope(from: AccountId, to: AccountId, payload: Payload) -> AgreementOrder 
     AgreementOrder { account_id: to, effective_on: BusinessDate::default(), act }
 }
 
-fn verdict(result: Result<(), MicrofinanceStatus>) -> Payload {
+fn reply_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
     result.map_or_else(Payload::Rejected, |()| Payload::Confirmed)
 }
 
@@ -85,11 +85,15 @@ impl Book {
         };
         let reply = match payload {
             Payload::Outbox(loan_id) => return Some(self.outbox_of(to, *loan_id)),
-            Payload::Inquiry(link, amount) => verdict(self.check_party(link, *amount)),
-            Payload::ArrearsInquiry(leader) => verdict(self.check_group_is_current(*leader)),
+            Payload::Inquiry(link, amount) => reply_payload(self.check_party(link, *amount)),
+            Payload::ArrearsInquiry(leader) => reply_payload(self.check_group_is_current(*leader)),
             Payload::GroupInquiry { ledger, is_member, has_leavers } => {
                 let may_join = if *is_member { self.check_member(*from, to, *ledger) } else { Ok(()) };
-                verdict(may_join.and(if *has_leavers { self.check_group_is_repaid(*from) } else { Ok(()) }))
+                reply_payload(may_join.and(if *has_leavers {
+                    self.check_group_is_repaid(*from)
+                } else {
+                    Ok(())
+                }))
             }
             Payload::Request(link, _) => Payload::Report(*link, self.link_report(link)),
             Payload::Group(..) => Payload::GroupStored(self.group_version(*from)),

@@ -23,7 +23,7 @@ use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{Refund, TakingsAccount};
 use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_SALE};
 use crate::outcome::Outcome;
-use crate::plan::{Effect, Overlay, Spending, TransferPlan, TransferRequest, View};
+use crate::plan::{Effect, Overlay, SpendingKind, TransferPlan, TransferRequest, View};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::reversal::reversed_payment_id;
@@ -31,29 +31,29 @@ use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
 
 /// [`TIMESTAMPS_PER_SALE`] as a number of timestamps.
-const STRIDE: u64 = 8;
+const TIMESTAMPS_PER_SALE_U64: u64 = 8;
 const _: () = assert!(TIMESTAMPS_PER_SALE == 8, "the two constants must be equal");
 
 /// The number of a transfer's timestamps that precede its own.
 const REFUND_TIMESTAMPS: u64 = 3;
 
 /// The flags that an exact reversal cannot have.
-const INEXACT: TransferFlags = TransferFlags::PENDING
+const INEXACT_REVERSAL_FLAGS: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::POST_PENDING_TRANSFER)
     .with(TransferFlags::VOID_PENDING_TRANSFER)
     .with(TransferFlags::BALANCING_DEBIT)
     .with(TransferFlags::BALANCING_CREDIT);
 
 /// A batch of transfers, extended by the repayments and refunds that they cause.
-struct WithSales<B>(PhantomData<B>);
+struct TakingsBatch<B>(PhantomData<B>);
 
-impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for WithSales<B> {
+impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for TakingsBatch<B> {
     type Event = Transfer;
     type Plan = (TransferPlan, Option<Box<Refund>>);
     type Status = B::Status;
     type Output = B::Output;
 
-    const TIMESTAMPS_PER_EVENT: u64 = STRIDE;
+    const TIMESTAMPS_PER_EVENT: u64 = TIMESTAMPS_PER_SALE_U64;
     const LINKED_EVENT_FAILED: B::Status = B::LINKED_EVENT_FAILED;
     const LINKED_EVENT_CHAIN_OPEN: B::Status = B::LINKED_EVENT_CHAIN_OPEN;
 
@@ -138,12 +138,12 @@ fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refu
     let (book, payment) = (view.book, reversed_payment_id(transfer)?);
     let slot = book.accounts.slot_of(transfer.debit_account_id)?;
     let account = book.microfinance.account(slot)?;
-    if transfer.flags.intersects(INEXACT) || !book.has_safe_totals(slot) {
+    if transfer.flags.intersects(INEXACT_REVERSAL_FLAGS) || !book.has_safe_totals(slot) {
         return None;
     }
     let (timestamp, chain) = (Timestamp::ZERO, Timestamp::ZERO);
     let request = TransferRequest { transfer, timestamp, chain, initiator: Originator::Client };
-    let Ok(Spending::Reversal(_)) = view.spending(request) else { return None };
+    let Ok(SpendingKind::Reversal(_)) = view.spending(request) else { return None };
     // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
     let posted = View { overlay: None, ..view };
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
@@ -173,7 +173,7 @@ impl Book {
 
     /// Returns the number of timestamps per transfer in this book.
     pub(crate) fn timestamps_per_transfer(&self) -> u64 {
-        if self.microfinance.has_takings() { STRIDE } else { 1 }
+        if self.microfinance.has_takings() { TIMESTAMPS_PER_SALE_U64 } else { 1 }
     }
 
     /// Runs a client's transfers, whose timestamps end at `last`.
@@ -189,7 +189,7 @@ impl Book {
             return run::<B>(self, events, last, prefetch);
         }
         let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMPS));
-        run::<WithSales<B>>(self, events, shifted, prefetch)
+        run::<TakingsBatch<B>>(self, events, shifted, prefetch)
     }
 
     #[inline(never)]

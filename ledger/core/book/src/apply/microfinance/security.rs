@@ -1,8 +1,8 @@
 //! Applies guarantees, collateral and cover policies, and keeps holds in step with their loans.
 
 use super::lookups::Exposure;
-use super::takings::positive;
-use super::{Applied, check_id, require};
+use super::takings::require_positive;
+use super::{OperationResult, check_id, require};
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
 use crate::loan::money::Money;
@@ -12,7 +12,7 @@ use crate::loan::register::customer;
 use crate::loan::status::LoanStatus;
 use crate::microfinance::remote::{PartyRole, SecurityLink};
 use crate::microfinance::security::{
-    Collateral, Guarantee, ItemKey, LoanSecurity, SECURITIES_MAX, VALUATIONS_MAX,
+    Collateral, CollateralKey, Guarantee, LoanSecurity, SECURITIES_MAX, VALUATIONS_MAX,
 };
 use crate::microfinance::{CollateralKind, CoverPolicy, MicrofinanceStatus as Status};
 use crate::purpose::register::HOLDS_MAX;
@@ -60,7 +60,7 @@ impl Book {
         }
         // The other loans that an item secures share its value with this one.
         let items = security.pledges.keys().copied().filter(|_| was_owed != debt.is_positive());
-        let items: Vec<ItemKey> = items.collect();
+        let items: Vec<CollateralKey> = items.collect();
         let links = security.links(id);
         for item in items {
             self.schedule_relief_for_item(item);
@@ -86,7 +86,7 @@ impl Book {
         }
     }
 
-    pub(super) fn schedule_relief_for_item(&mut self, key: ItemKey) {
+    pub(super) fn schedule_relief_for_item(&mut self, key: CollateralKey) {
         if self.is_local(key.0) {
             self.microfinance.remote.revalue(key);
         }
@@ -134,7 +134,12 @@ impl Book {
     }
 
     /// Checks that an item in this book can secure a further amount.
-    pub(super) fn check_item(&self, key: ItemKey, ledger: LedgerCode, amount: Money) -> Result<(), Status> {
+    pub(super) fn check_item(
+        &self,
+        key: CollateralKey,
+        ledger: LedgerCode,
+        amount: Money,
+    ) -> Result<(), Status> {
         let has_same_ledger =
             self.accounts.slot_of(key.0).is_some_and(|slot| self.accounts.get(slot).ledger == ledger);
         let item = self.microfinance.collateral.get(&key).filter(|_| has_same_ledger);
@@ -151,8 +156,8 @@ impl Book {
         ids: (AccountId, LoanId),
         guarantor: AccountId,
         amount: Amount,
-    ) -> Applied {
-        let (loan, amount) = (self.loan_to_secure(ids)?, positive(amount)?);
+    ) -> OperationResult {
+        let (loan, amount) = (self.loan_to_secure(ids)?, require_positive(amount)?);
         let guarantees = self.microfinance.secured.get(&loan.id).map(|security| &security.guarantees);
         if let Some(existing) = guarantees.and_then(|guarantees| guarantees.get(&guarantor)) {
             require(existing.amount == amount, Status::SecurityHasDifferentAmount)?;
@@ -174,7 +179,11 @@ impl Book {
         Ok(())
     }
 
-    pub(super) fn release_guarantee(&mut self, ids: (AccountId, LoanId), guarantor: AccountId) -> Applied {
+    pub(super) fn release_guarantee(
+        &mut self,
+        ids: (AccountId, LoanId),
+        guarantor: AccountId,
+    ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let security = self.microfinance.secured.get_mut(&loan.id);
         let guarantee = security.and_then(|security| security.guarantees.remove(&guarantor));
@@ -186,7 +195,12 @@ impl Book {
         Ok(())
     }
 
-    pub(super) fn put_collateral(&mut self, key: ItemKey, kind: CollateralKind, value: Amount) -> Applied {
+    pub(super) fn put_collateral(
+        &mut self,
+        key: CollateralKey,
+        kind: CollateralKind,
+        value: Amount,
+    ) -> OperationResult {
         check_id(key.1)?;
         self.eligible_account(key.0)?;
         let value = Money::from_amount(value).ok_or(Status::ValueOutOfRange)?;
@@ -208,10 +222,10 @@ impl Book {
     pub(super) fn pledge_collateral(
         &mut self,
         ids: (AccountId, LoanId),
-        key: ItemKey,
+        key: CollateralKey,
         amount: Amount,
-    ) -> Applied {
-        let (loan, amount) = (self.loan_to_secure(ids)?, positive(amount)?);
+    ) -> OperationResult {
+        let (loan, amount) = (self.loan_to_secure(ids)?, require_positive(amount)?);
         let pledges = self.microfinance.secured.get(&loan.id).map(|security| &security.pledges);
         if let Some(existing) = pledges.and_then(|pledges| pledges.get(&key)) {
             require(*existing == amount, Status::SecurityHasDifferentAmount)?;
@@ -230,7 +244,11 @@ impl Book {
         Ok(())
     }
 
-    pub(super) fn release_collateral(&mut self, ids: (AccountId, LoanId), key: ItemKey) -> Applied {
+    pub(super) fn release_collateral(
+        &mut self,
+        ids: (AccountId, LoanId),
+        key: CollateralKey,
+    ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let security = self.microfinance.secured.get_mut(&loan.id);
         security.and_then(|security| security.pledges.remove(&key)).ok_or(Status::PledgeNotFound)?;
@@ -243,7 +261,7 @@ impl Book {
         Ok(())
     }
 
-    pub(super) fn set_cover_policy(&mut self, product_id: ProductId, policy: CoverPolicy) -> Applied {
+    pub(super) fn set_cover_policy(&mut self, product_id: ProductId, policy: CoverPolicy) -> OperationResult {
         let weights = [policy.guarantee, policy.collateral, policy.group];
         require(!weights.iter().any(|weight| weight.exceeds_hundred()), Status::WeightAboveHundred)?;
         require(self.loans.product(product_id).is_some(), AgreementStatus::ProductNotFound)?;

@@ -1,7 +1,7 @@
 //! Disburses, repays and writes off takings loans.
 
 use super::posting::PostingDetails;
-use super::{Applied, check_id, require};
+use super::{OperationResult, check_id, require};
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
@@ -12,7 +12,7 @@ use crate::loan::order::LoanId;
 use crate::loan::product::{Product, ProductId};
 use crate::loan::register::{Borrower, customer};
 use crate::loan::status::LoanStatus;
-use crate::microfinance::register::LoanKey;
+use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::{
     MicrofinanceStatus as Status, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_WRITE_OFF_CODE,
@@ -25,7 +25,7 @@ use fen_terms::Day;
 use std::collections::BTreeSet;
 
 /// Converts the amount of an operation, which must be positive.
-pub(super) fn positive(amount: Amount) -> Result<Money, AgreementStatus> {
+pub(super) fn require_positive(amount: Amount) -> Result<Money, AgreementStatus> {
     let amount = Money::from_amount(amount).filter(|amount| amount.is_positive());
     amount.ok_or(AgreementStatus::Microfinance(Status::AmountOutOfRange))
 }
@@ -49,7 +49,7 @@ impl Book {
         (loan_id, product_id): (LoanId, ProductId),
         terms: &TakingsTerms,
         after: Timestamp,
-    ) -> Applied {
+    ) -> OperationResult {
         check_id(loan_id)?;
         if let Some(key) = self.microfinance.by_id.get(&loan_id) {
             let loan = self.microfinance.loan(*key);
@@ -72,7 +72,7 @@ impl Book {
             !product.funders.is_empty() || product.subsidy.is_some() || product.compensation.is_some();
         require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
         require(!self.microfinance.is_owed_by(slot), Status::AccountHasATakingsLoan)?;
-        let amount = positive(terms.amount)?;
+        let amount = require_positive(terms.amount)?;
         if let Some(status) = self.first_exceeded_limit(product, account_id, amount, today) {
             return Err(AgreementStatus::Loan(status));
         }
@@ -115,8 +115,12 @@ impl Book {
         }
         let is_new = ordinary.is_none() && !borrowers.contains(&borrower.customer);
         let count = versions.borrowers.saturating_add(u32::try_from(borrowers.len()).unwrap_or(u32::MAX));
-        let may_owe =
-            customers.may_owe((&self.accounts, &self.loans), account, product.ledger, in_currency.get());
+        let may_owe = customers.may_increase_debt(
+            (&self.accounts, &self.loans),
+            account,
+            product.ledger,
+            in_currency.get(),
+        );
         let rules = [
             (product.is_stopped, LoanStatus::ProductStopped),
             (product.amount.is_below(amount), LoanStatus::AmountBelowProductMinimum),
@@ -135,7 +139,10 @@ impl Book {
     }
 
     /// Finds a takings loan of an account.
-    fn takings_key(&self, (account, loan_id): (AccountId, LoanId)) -> Result<LoanKey, AgreementStatus> {
+    fn takings_key(
+        &self,
+        (account, loan_id): (AccountId, LoanId),
+    ) -> Result<TakingsLoanKey, AgreementStatus> {
         let key = self.microfinance.by_id.get(&loan_id).copied();
         let key = key.filter(|key| self.accounts.slot_of(account) == Some(key.0));
         key.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
@@ -148,9 +155,10 @@ impl Book {
         ids: (AccountId, LoanId),
         amount: Amount,
         (after, prefetch): (Timestamp, &Prefetch),
-    ) -> Applied {
+    ) -> OperationResult {
         let key = self.takings_key(ids)?;
-        let (loan, amount, today) = (self.microfinance.loan(key), positive(amount)?, self.loans.today());
+        let (loan, amount, today) =
+            (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
         require(amount <= loan.owed(), Status::ExceedsOwed)?;
         require(amount <= self.free_funds(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
         let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
@@ -179,7 +187,7 @@ impl Book {
     /// Repays a takings loan from an account that has the funds.
     pub(super) fn collect_for_takings_loan(
         &mut self,
-        key: LoanKey,
+        key: TakingsLoanKey,
         (payer, amount): (AccountSlot, Money),
         after: Timestamp,
     ) {
@@ -189,7 +197,11 @@ impl Book {
         self.change_takings_loan(key, details, &|loan| loan.repay(amount, day));
     }
 
-    pub(super) fn write_off_takings_loan(&mut self, ids: (AccountId, LoanId), after: Timestamp) -> Applied {
+    pub(super) fn write_off_takings_loan(
+        &mut self,
+        ids: (AccountId, LoanId),
+        after: Timestamp,
+    ) -> OperationResult {
         let key = self.takings_key(ids)?;
         let loan = self.microfinance.loan(key);
         require(loan.repaid_at_write_off.is_none(), AgreementStatus::Exists)?;
@@ -198,7 +210,12 @@ impl Book {
         Ok(())
     }
 
-    pub(super) fn post_takings_write_off(&mut self, key: LoanKey, day: Day, after: Timestamp) -> Timestamp {
+    pub(super) fn post_takings_write_off(
+        &mut self,
+        key: TakingsLoanKey,
+        day: Day,
+        after: Timestamp,
+    ) -> Timestamp {
         let details = PostingDetails { external: None, code: TAKINGS_WRITE_OFF_CODE, day, after };
         self.change_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
     }

@@ -56,7 +56,7 @@ impl LatePenalty {
     }
 
     /// Returns the largest part of `amount` that `money` covers, including penalty interest.
-    fn affordable(self, money: u128, amount: u128) -> u128 {
+    fn affordable_amount(self, money: u128, amount: u128) -> u128 {
         let total_cost = |amount: u128| amount.saturating_add(self.penalty(amount));
         if total_cost(amount) <= money {
             return amount;
@@ -153,10 +153,10 @@ impl Book {
             .collect();
         let total = parts.iter().fold(0_u128, |sum, (_, _, amount)| sum.saturating_add(*amount));
         let late = LatePenalty {
-            terms: claim.late(),
+            terms: claim.late_terms(),
             days: u32::try_from(day(claim.due_on).days_until(on)).unwrap_or(0),
         };
-        let payable = late.affordable(self.claim_payment_capacity(&claim), total);
+        let payable = late.affordable_amount(self.claim_payment_capacity(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
         let mut before = 0_u128;
@@ -179,7 +179,7 @@ impl Book {
             let unpaid = if is_paid { amount.saturating_sub(share) } else { amount };
             let payer = self.receivables.guarantors_of(guarantor).next();
             if let Some(payer) = payer {
-                let amount = late.affordable(self.payment_capacity(payer), unpaid);
+                let amount = late.affordable_amount(self.payment_capacity(payer), unpaid);
                 let price = amount.saturating_add(late.penalty(amount));
                 let recourse = PartPayment {
                     claim: claim_index,
@@ -272,18 +272,19 @@ impl Book {
         let (Some(slot), true) = (slot, held > 0) else { return payable_max };
         let free = available_balance(self.accounts.get(slot))
             .saturating_sub_unsigned(held.min(u128::from(claim.held())));
-        payable_max.min(u128::try_from(free).unwrap_or(0).saturating_sub(self.ordered_from(claim.debtor)))
+        payable_max
+            .min(u128::try_from(free).unwrap_or(0).saturating_sub(self.dues_in_flight_from(claim.debtor)))
     }
 
     /// Returns the maximum amount by which an account can be debited. For an account on another shard, the
     /// full amount is requested.
     fn payment_capacity(&self, account: AccountId) -> u128 {
-        let capacity = |slot| self.debit_capacity(slot).saturating_sub(self.ordered_from(account));
+        let capacity = |slot| self.debit_capacity(slot).saturating_sub(self.dues_in_flight_from(account));
         self.accounts.slot_of(account).map_or(u128::MAX, capacity)
     }
 
     /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet.
-    fn ordered_from(&self, payer: AccountId) -> u128 {
+    fn dues_in_flight_from(&self, payer: AccountId) -> u128 {
         let in_flight = self.receivables.in_flight_assignments();
         let ordered = in_flight.filter(|payment| payment.to == payer && payment.has(VALUE_DATED));
         ordered.fold(0, |sum: u128, payment| sum.saturating_add(payment.price))

@@ -23,7 +23,7 @@ use crate::status::CreateTransferStatus;
 
 impl Book {
     /// Returns the amount on hold on an account.
-    pub(super) fn held_on(&self, slot: AccountSlot) -> u128 {
+    pub(super) fn amount_on_hold(&self, slot: AccountSlot) -> u128 {
         self.purposes.get(slot).map_or(0, AccountRestrictions::total_held)
     }
 
@@ -69,7 +69,7 @@ impl Book {
     }
 
     /// Returns the reason why the holder may not transfer a part of a claim.
-    pub(super) fn check_handover(
+    pub(super) fn assignment_rejection(
         &self,
         request: &Passing,
         context: (Timestamp, &Prefetch),
@@ -83,7 +83,7 @@ impl Book {
         }
         // A hold on an amount applies only to money. A recourse liability, however, is collected when due,
         // regardless of the balance at that time.
-        let held = self.held_on(slot);
+        let held = self.amount_on_hold(slot);
         if held == u128::MAX || (held > 0 && request.with_recourse) {
             return Some(CreateTransferStatus::ExceedsHolds);
         }
@@ -108,7 +108,7 @@ impl Book {
         price: Amount,
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> AgreementStatus {
-        let rejected = self.check_handover(request, (timestamp, prefetch));
+        let rejected = self.assignment_rejection(request, (timestamp, prefetch));
         let is_reversal =
             || self.receivables.reversed_sale(&Assignment::for_sale(claim_index, request, price)).is_some();
         if let Some(rejected) = rejected.filter(|_| !is_reversal()) {

@@ -17,7 +17,7 @@ const ACCRUED_DISCOUNT_ROLE: u128 = 0xf9;
 
 /// Returns the account that accrues discounts in place of holders with this code on other shards. It has the
 /// same code, so that the general ledger is that of a single shard.
-fn accrued_discount(ledger: LedgerCode, code: Code) -> AccountId {
+fn accrued_discount_account(ledger: LedgerCode, code: Code) -> AccountId {
     AccountId::new(
         ONES << 64 | u128::from(code.get()) << 40 | u128::from(ledger.get()) << 8 | ACCRUED_DISCOUNT_ROLE,
     )
@@ -39,7 +39,9 @@ impl Book {
         for (holder, amount) in &due {
             // A posting needs a timestamp for itself and for each account that it opens. If they are not
             // available, it is included in the next day's.
-            if last.get().saturating_sub(timestamp.get()) < self.moved_holder(*holder).map_or(2, |_| 3) {
+            if last.get().saturating_sub(timestamp.get())
+                < self.moved_holder_account(*holder).map_or(2, |_| 3)
+            {
                 break;
             }
             if *amount == 0 || self.post_discount(*holder, *amount, timestamp, prefetch) {
@@ -50,7 +52,7 @@ impl Book {
     }
 
     /// Returns an account of the bank that a split has moved to another shard, if it still earns discounts here.
-    pub(super) fn moved_holder(&self, holder: AccountId) -> Option<Account> {
+    pub(super) fn moved_holder_account(&self, holder: AccountId) -> Option<Account> {
         if self.accounts.serves(holder) || !self.behaviour().accrues_discounts_across_splits() {
             return None;
         }
@@ -67,8 +69,8 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
-        if let Some(Account { ledger, code, .. }) = self.moved_holder(holder) {
-            holder = accrued_discount(ledger, code);
+        if let Some(Account { ledger, code, .. }) = self.moved_holder_account(holder) {
+            holder = accrued_discount_account(ledger, code);
             self.open_if_missing(
                 Account { id: holder, ledger, code, ..Account::default() },
                 timestamp,

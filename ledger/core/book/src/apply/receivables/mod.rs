@@ -58,7 +58,7 @@ impl Book {
             ReceivableAction::Pass(passing) => {
                 match self.plan_assignment((debtor, id), passing, None, timestamp) {
                     Ok(claim_index) => {
-                        if let Some(rejection) = self.check_handover(passing, (timestamp, prefetch)) {
+                        if let Some(rejection) = self.assignment_rejection(passing, (timestamp, prefetch)) {
                             return AgreementStatus::Payment(rejection);
                         }
                         self.assign_part(claim_index, passing, Hand::Passed, (Amount::ZERO, 0), timestamp);
@@ -118,7 +118,7 @@ impl Book {
 
     /// Checks that an account can hold a part: it exists on this shard in the claim's currency, or was found
     /// on another.
-    fn can_hold(
+    fn check_holder_account(
         &self,
         account: AccountId,
         ledger: LedgerCode,
@@ -147,7 +147,8 @@ impl Book {
         if let Some(rejection) = self.check_commitment(promise, request.amount, (timestamp, prefetch)) {
             return AgreementStatus::Payment(rejection);
         }
-        let held = if self.behaviour().records_holds_at_confirmation() { self.held_on(slot) } else { 0 };
+        let held =
+            if self.behaviour().records_holds_at_confirmation() { self.amount_on_hold(slot) } else { 0 };
         let amount = request.amount.get();
         let on = self.claim_day(timestamp).number();
         let claim = Claim {
@@ -201,7 +202,7 @@ impl Book {
                 Status::ExistsWithDifferentAmount
             } else if existing.due_on != request.due_on.number() {
                 Status::ExistsWithDifferentDueOn
-            } else if existing.late() != request.late {
+            } else if existing.late_terms() != request.late {
                 Status::ExistsWithDifferentLateTerms
             } else {
                 Status::Exists
@@ -212,7 +213,7 @@ impl Book {
         }
         let slot = self.accounts.slot_of(debtor).ok_or(Status::DebtorAccountNotFound)?;
         let ledger = self.accounts.get(slot).ledger;
-        self.can_hold(request.supplier, ledger, request.is_on_other_shard)?;
+        self.check_holder_account(request.supplier, ledger, request.is_on_other_shard)?;
         if request.amount.is_zero() {
             return Err(Status::AmountMustNotBeZero);
         }
@@ -263,7 +264,7 @@ impl Book {
         if request.from == request.to || request.to == claim.debtor {
             return Err(Status::AccountsMustBeDifferent);
         }
-        self.can_hold(request.to, claim.ledger, request.is_elsewhere)?;
+        self.check_holder_account(request.to, claim.ledger, request.is_elsewhere)?;
         if request.amount.is_zero() {
             return Err(Status::AmountMustNotBeZero);
         }
@@ -347,7 +348,7 @@ impl Book {
         }
         let existing = *self.receivables.assignment(assignment);
         let is_bank = [existing.from, existing.to]
-            .map(|account| self.is_bank_account(account) || self.moved_holder(account).is_some());
+            .map(|account| self.is_bank_account(account) || self.moved_holder_account(account).is_some());
         if existing.kind() == Some(Hand::Sold) && is_bank[1] {
             self.receivables.mark_bought_by_bank(assignment);
         }

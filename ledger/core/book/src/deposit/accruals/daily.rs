@@ -29,7 +29,7 @@ impl Deposits {
     pub(crate) fn group_of(&self, index: u32) -> u32 {
         let version = self.record(index).version;
         let product = self.version(version);
-        if product.terms.term.is_some() { version } else { self.savings_of(product.id) }
+        if product.terms.term.is_some() { version } else { self.first_savings_version(product.id) }
     }
 
     /// Returns the product version under which a group accrues.
@@ -117,7 +117,7 @@ impl Deposits {
     pub(crate) fn prepare_product_change(&mut self, product: &DepositProduct, today: Day) {
         let Some((_, current)) = self.product(product.id) else { return };
         if !(Accruing { terms: &current.terms }).is_unaffected_by(&product.terms, today) {
-            let group = self.savings_of(product.id);
+            let group = self.first_savings_version(product.id);
             self.requeue_group(group);
         }
     }

@@ -52,7 +52,7 @@ impl Deposits {
     }
 
     /// Updates the non-earning interest in the deposit's record.
-    pub(crate) fn refresh_idle(&mut self, index: u32, balance: i128) {
+    pub(crate) fn refresh_non_earning_interest(&mut self, index: u32, balance: i128) {
         let idle = self.idle(index, balance);
         if idle != self.record(index).idle {
             self.record_mut(index).idle = idle;
@@ -61,8 +61,8 @@ impl Deposits {
 
     /// Updates the record before a balance change, and completes the previous day if it has ended.
     pub(in crate::deposit) fn begin_value_day(&mut self, index: u32, balance: i128, today: Day) {
-        self.refresh_idle(index, balance);
-        if self.value_days.is_over(index, today) {
+        self.refresh_non_earning_interest(index, balance);
+        if self.value_days.has_day_ended(index, today) {
             let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
             self.update_paid_interest(index, |paid| paid.begin(today, value_dated_balance));
         }

@@ -1,6 +1,6 @@
 //! Writes the deposit register to a checkpoint, restores it, and supplies its bytes for the digest.
 
-use super::{DepositRecord, Deposits, Records, Steps, day};
+use super::{ClosingBalanceTable, DepositRecord, DepositTable, Deposits, day};
 use crate::codec::{Reader, Writer};
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::details::DepositDetails;
@@ -147,15 +147,20 @@ impl Deposits {
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(
         bytes: &[u8],
-        records: Records,
-        steps: Steps,
+        records: DepositTable,
+        steps: ClosingBalanceTable,
         value_days: PackedTable,
     ) -> Result<Self, String> {
         Self::read(bytes, records, steps, value_days)
             .ok_or_else(|| "the deposits in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
-    fn read(bytes: &[u8], records: Records, steps: Steps, value_days: PackedTable) -> Option<Self> {
+    fn read(
+        bytes: &[u8],
+        records: DepositTable,
+        steps: ClosingBalanceTable,
+        value_days: PackedTable,
+    ) -> Option<Self> {
         let mut deposits = Self { records, steps, ..Self::default() };
         let mut reader = Reader::new(bytes);
         if !reader.is_at_end() {

@@ -79,7 +79,7 @@ impl CompactState {
             && !is_settled_early
             && watched.is_none()
             && *concessions == Concessions::default()
-            && !lifecycle.depends_on_marks(&compact_terms.classes, as_of)
+            && !lifecycle.depends_on_past_due_marks(&compact_terms.classes, as_of)
             && *terms == contract.terms;
         let principal = from_terms(draw.amount);
         if !is_standard || principal.get() > PRINCIPAL_MAX {

@@ -219,14 +219,14 @@ impl<'a> CompactLoan<'a> {
             sum += if index == 0 {
                 self.outstanding(row).total()
             } else {
-                row.principal + row.interest + self.later_penalty_interest(row)
+                row.principal + row.interest + self.penalty_interest_of_later_row(row)
             };
         }
         sum
     }
 
     /// Returns the penalty interest of an instalment after the current one.
-    fn later_penalty_interest(&self, row: &CompactRow) -> Money {
+    fn penalty_interest_of_later_row(&self, row: &CompactRow) -> Money {
         self.penalty_interest(principal_days(row.principal, row.due, self.compact.as_of))
     }
 
@@ -257,7 +257,7 @@ impl<'a> CompactLoan<'a> {
             + self.penalty_interest(self.compact.overdue_principal_days);
         if self.compact_terms.has_penalty_interest() {
             for row in self.unsettled().skip(1).take_while(|row| row.due < self.compact.as_of) {
-                sum += self.later_penalty_interest(row);
+                sum += self.penalty_interest_of_later_row(row);
             }
         }
         sum

@@ -10,7 +10,7 @@ use crate::loan::status::LoanStatus;
 use fen_terms::Day;
 
 /// The order in which a negotiated settlement forgives debt, so that the payment goes to principal first.
-const FORGIVEN_FIRST: [Component; 4] =
+const FORGIVENESS_ORDER: [Component; 4] =
     [Component::Penalty, Component::Fee, Component::Interest, Component::Principal];
 
 impl LoanLifecycle<'_> {
@@ -43,7 +43,7 @@ impl LoanLifecycle<'_> {
         if kind == DebtKind::Principal {
             self.movements.push((on, amount - rest));
         }
-        self.fix_instalments_before(on.plus_days(1).unwrap_or(on));
+        self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         if rest.is_positive() {
             if kind == DebtKind::Interest || rest > self.outstanding().principal {
                 return Err(LoanStatus::ExceedsOwed);
@@ -70,7 +70,7 @@ impl LoanLifecycle<'_> {
     /// Waives principal that is not due yet, in a row of its own, and recalculates the instalments.
     fn waive_future_principal(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
         let owed = self.principal_in_advance(on);
-        let Some(current) = self.current(on).filter(|_| amount <= owed) else {
+        let Some(current) = self.current_instalment_index(on).filter(|_| amount <= owed) else {
             return Err(LoanStatus::ExceedsOwed);
         };
         if amount == owed {
@@ -78,8 +78,10 @@ impl LoanLifecycle<'_> {
         }
         let is_day_charged = self.contract.settlement_day == SettlementDay::BearsInterest;
         let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
-        let accrued = (self.interest_to(current, on) - self.interest_taken_over(current)).or_zero();
-        self.close_accrued_days(current, counts_from, accrued);
+        let accrued = (self.instalment_interest_to(current, on)
+            - self.interest_from_earlier_periods(current))
+        .or_zero();
+        self.freeze_interest_before(current, counts_from, accrued);
         self.movements.push((counts_from, amount));
         let mut row = Row::new(self.next_key(), RowKind::Prepayment, on, on);
         row.due.principal = amount;
@@ -89,8 +91,8 @@ impl LoanLifecycle<'_> {
         self.sort_rows();
         self.switch_bullet_to_daily();
         let first = self.first_due_after(on);
-        self.solve_levels(first, self.rate_on(on))?;
-        self.reprice(first, self.as_of_for_plan());
+        self.solve_instalment_levels(first, self.rate_on(on))?;
+        self.reprice(first, self.actual_balance_cutoff());
         Ok(())
     }
 
@@ -114,7 +116,7 @@ impl LoanLifecycle<'_> {
         self.reprice_on_balance(on);
         self.subsidise();
         let mut shortfall = payoff - unused - payment;
-        for component in FORGIVEN_FIRST {
+        for component in FORGIVENESS_ORDER {
             for index in 0..self.rows.len() {
                 let Some(row) = self.rows.get_mut(index) else { continue };
                 let earlier = before.iter().find(|earlier| earlier.key == row.key);

@@ -1,6 +1,6 @@
 //! Calculates and posts the unearned part of a loan's disbursement fees.
 
-use super::FeeSchedule;
+use super::FeeAmortisation;
 use crate::loan::control::{Position, Role};
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
@@ -20,7 +20,7 @@ impl LoanLifecycle<'_> {
         if fee.is_positive() {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
             let instalments = future.map(|row| (row.due_on, row.outstanding().principal.or_zero())).collect();
-            self.fee_schedules.push(FeeSchedule { fee, drawn_on: on, instalments });
+            self.fee_schedules.push(FeeAmortisation { fee, drawn_on: on, instalments });
         }
     }
 

@@ -9,7 +9,7 @@ use crate::quantity::AccountId;
 use crate::restored_index::HashedSlots;
 use crate::slots::{SlotIndex, hash_of};
 
-const NONE: LoanSlot = LoanSlot::MAX;
+const END_OF_LIST: LoanSlot = LoanSlot::MAX;
 
 /// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
 pub(crate) fn customer(account: AccountId) -> u128 {
@@ -51,16 +51,16 @@ fn link_key(slot: LoanSlot) -> u32 {
 
 impl Borrowers {
     fn next(&self, slot: LoanSlot) -> LoanSlot {
-        self.next.candidate(link_key(slot)).unwrap_or(NONE)
+        self.next.candidate(link_key(slot)).unwrap_or(END_OF_LIST)
     }
 
     /// Sets a loan's successor and returns the previous one.
     fn replace_next(&mut self, slot: LoanSlot, next: LoanSlot) -> LoanSlot {
         let previous = self.next(slot);
-        if previous != NONE {
+        if previous != END_OF_LIST {
             self.next.remove(link_key(slot), previous);
         }
-        if next != NONE {
+        if next != END_OF_LIST {
             self.next.insert(link_key(slot), next);
         }
         previous
@@ -101,9 +101,9 @@ impl Borrowers {
         borrower_of: impl Fn(LoanSlot) -> Borrower,
     ) -> impl Iterator<Item = LoanSlot> + '_ {
         let mut cursor =
-            self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(NONE);
+            self.first.find(borrower.hash(), |slot| borrower_of(slot) == borrower).unwrap_or(END_OF_LIST);
         core::iter::from_fn(move || {
-            let slot = Some(cursor).filter(|slot| *slot != NONE)?;
+            let slot = Some(cursor).filter(|slot| *slot != END_OF_LIST)?;
             cursor = self.next(slot);
             Some(slot)
         })
@@ -131,18 +131,18 @@ impl Borrowers {
         let hash = borrower.hash();
         let first = self.first.find(hash, |first| borrower_of(first) == borrower);
         let first = first.expect("an open loan is on its borrower's list");
-        let after = self.replace_next(slot, NONE);
+        let after = self.replace_next(slot, END_OF_LIST);
         if first == slot {
             self.first.remove(hash, slot);
-            if after != NONE {
+            if after != END_OF_LIST {
                 self.first.insert(hash, after);
             }
-            return after == NONE;
+            return after == END_OF_LIST;
         }
         let mut before = first;
         while self.next(before) != slot {
             before = self.next(before);
-            assert!(before != NONE, "an open loan is on its borrower's list");
+            assert!(before != END_OF_LIST, "an open loan is on its borrower's list");
         }
         self.replace_next(before, after);
         false

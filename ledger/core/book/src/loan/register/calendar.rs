@@ -20,11 +20,11 @@ struct DayBucket {
 
 /// The wake-up schedule of loans. See the module documentation.
 #[derive(Default)]
-pub(crate) struct Calendar {
+pub(crate) struct WakeUpSchedule {
     days: BTreeMap<Day, DayBucket>,
 }
 
-impl Calendar {
+impl WakeUpSchedule {
     /// Schedules a loan to wake on a day.
     pub(crate) fn schedule(&mut self, day: Day, slot: LoanSlot) {
         let bucket = self.days.entry(day).or_default();
@@ -88,7 +88,7 @@ mod tests {
     fn loans_are_taken_in_slot_order_skipping_rescheduled_ones() {
         let day = Day::from_ymd(2026, 3, 2).unwrap();
         let later = day.plus_days(3).unwrap();
-        let mut calendar = Calendar::default();
+        let mut calendar = WakeUpSchedule::default();
         for slot in [4, 1, 3, 1, 2] {
             calendar.schedule(day, slot);
         }

@@ -46,19 +46,20 @@ pub(super) fn to_event_slot(index: usize) -> EventSlot {
 }
 
 /// The number of different values in the index in memory.
-const INDEX_VALUES: u64 = 0xffff_ffff;
+const INDEX_VALUE_COUNT: u64 = 0xffff_ffff;
 
 /// Returns the value that represents a slot in the index in memory.
 #[inline]
 pub(super) fn index_value(slot: EventSlot) -> u32 {
-    u32::try_from(slot % INDEX_VALUES).unwrap_or(0)
+    u32::try_from(slot % INDEX_VALUE_COUNT).unwrap_or(0)
 }
 
 /// Returns the first slot from `first` on that an index value represents.
 #[inline]
 fn indexed_slot(first: EventSlot, value: u32) -> EventSlot {
-    let distance = u64::from(value).saturating_add(INDEX_VALUES).saturating_sub(first % INDEX_VALUES);
-    first.saturating_add(distance % INDEX_VALUES)
+    let distance =
+        u64::from(value).saturating_add(INDEX_VALUE_COUNT).saturating_sub(first % INDEX_VALUE_COUNT);
+    first.saturating_add(distance % INDEX_VALUE_COUNT)
 }
 
 /// Converts the amount of a loan event, which is bounded by [`MONEY_MAX`](super::super::money::MONEY_MAX).
@@ -76,7 +77,7 @@ pub(super) fn encode_in_advance(in_advance: Option<InAdvance>) -> u8 {
 pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAction {
     let choice = usize::from(event.in_advance).checked_sub(1);
     LoanAction::Repay {
-        account_id: if event.names_account() { loan_account } else { AccountId::ZERO },
+        account_id: if event.specifies_account() { loan_account } else { AccountId::ZERO },
         amount: Amount::new(u128::from(event.amount)),
         in_advance: choice.and_then(|index| InAdvance::ALL.get(index).copied()),
     }
@@ -100,7 +101,7 @@ impl Events {
     }
 
     fn find_recent(&self, id: EventId) -> Option<EventSlot> {
-        if self.highest.is_below(id) {
+        if self.highest.are_all_below(id) {
             return None;
         }
         let (hash, first) = (hash_of(id), to_event_slot(self.table.indexed));
@@ -188,7 +189,7 @@ mod tests {
 
     #[test]
     fn index_values_identify_slots_across_the_wrap() {
-        for first in [0, 5, INDEX_VALUES - 2, INDEX_VALUES, 1 << 37] {
+        for first in [0, 5, INDEX_VALUE_COUNT - 2, INDEX_VALUE_COUNT, 1 << 37] {
             for slot in [0, 1, 2, 3, 3_000_000_000].map(|distance| first + distance) {
                 assert_ne!(index_value(slot), u32::MAX);
                 assert_eq!(indexed_slot(first, index_value(slot)), slot);

@@ -23,7 +23,7 @@ mod unsettled;
 pub(crate) use agreements::{Agreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
 pub(crate) use borrowers::{Borrower, Borrowers, customer};
-pub(crate) use calendar::Calendar;
+pub(crate) use calendar::WakeUpSchedule;
 pub(crate) use events::Events;
 pub(crate) use record::{EventRecord, EventSlot, EventTable, FactsRecord, FactsTable, LoanRecord, LoanTable};
 pub(crate) use snapshot::{LoanCounts, LoanTables};
@@ -52,7 +52,7 @@ pub(crate) struct Register {
     pub(crate) facts: FactsTable,
     pub(crate) events: Events,
     pub(crate) agreements: Agreements,
-    pub(crate) calendar: Calendar,
+    pub(crate) calendar: WakeUpSchedule,
     pub(crate) borrowers: Borrowers,
     /// The loans without a compact state.
     pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
@@ -69,7 +69,7 @@ impl Default for Register {
             facts: FactsTable::new(),
             events: Events::default(),
             agreements: Agreements::default(),
-            calendar: Calendar::default(),
+            calendar: WakeUpSchedule::default(),
             borrowers: Borrowers::default(),
             expanded: BTreeMap::new(),
             unsettled: BTreeSet::new(),
@@ -162,7 +162,7 @@ impl Register {
     }
 
     /// Returns a loan's compact state, if it has one, in a form that can be advanced.
-    pub(crate) fn run(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
+    pub(crate) fn compact_loan(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
         Some(CompactLoan::load(compact, ordinary.expect("a compact state requires an ordinary contract")))
@@ -198,7 +198,7 @@ impl Register {
     }
 
     /// Returns whether a loan is the first on its borrower's list.
-    pub(crate) fn is_first(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
+    pub(crate) fn is_first_of_borrower(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
         let mut list =
             self.borrowers.loans(self.borrower(slot, accounts), |slot| self.borrower(slot, accounts));
         list.next() == Some(slot)

@@ -286,7 +286,7 @@ impl EventRecord {
     }
 
     /// Returns whether a repayment specifies the account.
-    pub(crate) fn names_account(&self) -> bool {
+    pub(crate) fn specifies_account(&self) -> bool {
         self.flags & 1 != 0
     }
 

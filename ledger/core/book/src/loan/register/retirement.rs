@@ -22,7 +22,7 @@ const BY_ID: usize = 0;
 const BY_ACCOUNT: usize = 1;
 
 /// The number of event pages whose ids are stored in one step.
-const BATCH_PAGES: usize = 16;
+const PAGES_PER_INDEX_STEP: usize = 16;
 
 /// Converts an index of the loan table to a slot.
 pub(super) fn to_slot(index: usize) -> LoanSlot {
@@ -73,7 +73,7 @@ impl Register {
             *end <= table.len()
                 && table.read(end - 1).on.min(table.read(end - page_len).on) <= horizon.number()
         };
-        let ends = (1..=BATCH_PAGES).map(|pages| table.indexed + pages * page_len);
+        let ends = (1..=PAGES_PER_INDEX_STEP).map(|pages| table.indexed + pages * page_len);
         let Some(end) = ends.take_while(is_old).last() else { return false };
         let opened = (table.indexed..end).map(|slot| to_usize(table.read(slot).loan) + 1).max().unwrap_or(0);
         self.events.store_ids_below(end);

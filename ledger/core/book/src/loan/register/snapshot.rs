@@ -10,8 +10,8 @@ use super::super::unbilled::{AccrualLine, Accruals};
 use super::events::{index_value, to_event_slot};
 use super::retirement::to_slot;
 use super::{
-    Agreements, BlobStore, Borrowers, Calendar, EventTable, Events, FactsTable, LoanSlot, LoanTable,
-    Register, to_usize,
+    Agreements, BlobStore, Borrowers, EventTable, Events, FactsTable, LoanSlot, LoanTable, Register,
+    WakeUpSchedule, to_usize,
 };
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
@@ -43,7 +43,7 @@ pub(crate) struct LoanTables {
     counts: LoanCounts,
     records: LoanTable,
     ids: RestoredIndex,
-    calendar: Calendar,
+    calendar: WakeUpSchedule,
     pub(crate) facts: FactsTable,
     events: EventTable,
     event_ids: RestoredIndex,
@@ -422,7 +422,7 @@ impl Loans {
         for slot in expanded {
             let loan = loans.rebuild_expanded(slot, accounts)?;
             let (product_id, account_id) = (loan.product_id, loan.account_id);
-            loans.hold_subsidy(product_id, account_id, loan.subsidy_held);
+            loans.record_subsidy_usage(product_id, account_id, loan.subsidy_held);
             loans.register.insert_expanded(slot, loan);
         }
         Some(loans)

@@ -19,14 +19,15 @@ impl LoanLifecycle<'_> {
         let latest = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
         let planned = |row: &Row| match self.fixed_subsidies.get(&row.key) {
             Some(fixed) => *fixed,
-            None if self.has_earlier_rate(row) => {
-                part_of(row.due.interest, &self.fraction_by_day(&subsidy, self.first_day_of(row), row.due_on))
-            }
-            None => part_of(row.due.interest, &latest),
+            None if self.has_earlier_rate(row) => subsidised_part(
+                row.due.interest,
+                &self.day_weighted_subsidy_fraction(&subsidy, self.first_day_of(row), row.due_on),
+            ),
+            None => subsidised_part(row.due.interest, &latest),
         };
         let mut planned: Vec<(usize, Money)> = self.rows.iter().map(planned).enumerate().collect();
         planned.sort_by_key(|(index, _)| {
-            self.rows.get(*index).map(|row| (row.due_on, !self.has_prior_claim(row)))
+            self.rows.get(*index).map(|row| (row.due_on, !self.uses_subsidy_cap_first(row)))
         });
         let mut remaining_cap = self.contract.subsidy_room;
         for (index, planned) in planned {
@@ -42,7 +43,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether a row uses the cap before the instalment that it is due with. Arrears do, because their
     /// days came first.
-    fn has_prior_claim(&self, row: &Row) -> bool {
+    fn uses_subsidy_cap_first(&self, row: &Row) -> bool {
         row.kind == RowKind::Arrears && self.fixed_subsidies.contains_key(&row.key)
     }
 
@@ -57,7 +58,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate and
     /// scheduled principal.
-    fn fraction_by_day(&self, subsidy: &Subsidy, from: Day, to: Day) -> BigRational {
+    fn day_weighted_subsidy_fraction(&self, subsidy: &Subsidy, from: Day, to: Day) -> BigRational {
         let year_days = self.contract.terms.day_count.year_days();
         let (mut subsidised, mut total) = (BigRational::zero(), BigRational::zero());
         for (from, to) in self.intervals(from, to, None) {
@@ -87,7 +88,7 @@ impl LoanLifecycle<'_> {
 
     /// Fixes the subsidy of a period in which the rate changed, once an early settlement has ended it.
     pub(in crate::loan) fn fix_settled_subsidy(&mut self, on: Day) {
-        let Some(index) = self.current(on) else { return };
+        let Some(index) = self.current_instalment_index(on) else { return };
         if let Some(row) = self.rows.get(index).filter(|row| self.has_earlier_rate(row)) {
             self.fixed_subsidies.insert(row.key, self.subsidy_on(row.due.interest, index, on));
         }
@@ -114,17 +115,18 @@ impl LoanLifecycle<'_> {
                     SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
                     SettlementDay::BearsToNextDueDay => row.due_on,
                 };
-                self.fraction_by_day(&subsidy, self.first_day_of(row), until.max(row.from))
+                self.day_weighted_subsidy_fraction(&subsidy, self.first_day_of(row), until.max(row.from))
             }
             None => subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days()),
         };
-        let is_earlier = |(index, row): &(usize, &Row)| *index < rows_before || self.has_prior_claim(row);
+        let is_earlier =
+            |(index, row): &(usize, &Row)| *index < rows_before || self.uses_subsidy_cap_first(row);
         let used: Money =
             self.rows.iter().enumerate().filter(is_earlier).map(|(_, row)| row.subsidised).sum();
-        part_of(interest, &fraction).min(self.contract.subsidy_room - used).or_zero()
+        subsidised_part(interest, &fraction).min(self.contract.subsidy_room - used).or_zero()
     }
 }
 
-fn part_of(interest: Money, fraction: &BigRational) -> Money {
+fn subsidised_part(interest: Money, fraction: &BigRational) -> Money {
     round_down(&(exact(interest.or_zero()) * fraction))
 }

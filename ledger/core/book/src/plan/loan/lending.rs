@@ -33,7 +33,7 @@ impl Planner<'_> {
         let mut loan = self.new_loan(operation, opening, product)?;
         loan.line = Some(line);
         self.check_terms(operation, &loan, product, line)?;
-        let evaluation = Loans::evaluate_with(&loan, product, &[], today, self.loans.behaviour)?;
+        let evaluation = Loans::evaluate_with_product(&loan, product, &[], today, self.loans.behaviour)?;
         Ok(LoanPlan::expanded(loan, &evaluation, None, None, today))
     }
 
@@ -46,7 +46,8 @@ impl Planner<'_> {
         line: Money,
     ) -> Result<(), Status> {
         let full_draw = self.event(operation, loan.opened_on, EventKind::Disburse { amount: line });
-        Loans::evaluate_with(loan, product, &[full_draw], loan.opened_on, self.loans.behaviour).map(|_| ())
+        Loans::evaluate_with_product(loan, product, &[full_draw], loan.opened_on, self.loans.behaviour)
+            .map(|_| ())
     }
 
     pub(super) fn plan_draw(

@@ -143,7 +143,7 @@ impl Planner<'_> {
                 return Err(Status::CustomerMayNotBorrow);
             }
             let (parties, exposure_increase) = ((self.accounts, self.loans), draw.exposure_increase.get());
-            if !customers.may_owe(parties, draw.account_id, product.ledger, exposure_increase) {
+            if !customers.may_increase_debt(parties, draw.account_id, product.ledger, exposure_increase) {
                 return Err(Status::ExceedsCustomerOwedMax);
             }
         }

@@ -151,7 +151,7 @@ impl Planner<'_> {
         if operation.id == 0 || operation.loan_id == 0 {
             return Err((Status::IdMustNotBeZero, None));
         }
-        if self.initiator.is_denied(operation.id) {
+        if self.initiator.may_not_use_id(operation.id) {
             return Err((Status::IdMustNotBeTheBanksOwn, None));
         }
         if operation.id == u128::MAX || operation.loan_id == u128::MAX {
@@ -266,7 +266,7 @@ impl Planner<'_> {
         if self.loans.register.events.record(event).is_reversed != 0 {
             return Err(Status::EventAlreadyReversed);
         }
-        let account = specified_or(reversed.act.account(), loan.account_id);
+        let account = specified_or_loan_account(reversed.act.account(), loan.account_id);
         let is_closed =
             [loan.account_id, account].into_iter().any(|id| self.purposes.customers.is_closed(id));
         if is_closed && self.loans.behaviour.rejects_loan_events_of_closed_customers() {
@@ -358,7 +358,8 @@ impl Planner<'_> {
         in_advance: Option<InAdvance>,
         (on, today): (Day, Day),
     ) -> Result<Option<(Position, RegisterUpdate)>, Status> {
-        let Some(mut run) = self.loans.register.run(slot).filter(|run| on >= run.compact.as_of) else {
+        let Some(mut run) = self.loans.register.compact_loan(slot).filter(|run| on >= run.compact.as_of)
+        else {
             return Ok(None);
         };
         let (before, earned_before) = (run.position(), run.unbilled());
@@ -396,6 +397,6 @@ impl Planner<'_> {
     }
 }
 
-fn specified_or(specified: Option<AccountId>, loan_account: AccountId) -> AccountId {
+fn specified_or_loan_account(specified: Option<AccountId>, loan_account: AccountId) -> AccountId {
     specified.filter(|account| !account.is_zero()).unwrap_or(loan_account)
 }

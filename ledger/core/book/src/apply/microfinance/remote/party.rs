@@ -49,7 +49,7 @@ impl Book {
     /// Returns the amount that a party can pay, or the cover from its pledge.
     fn available_from(&self, link: &SecurityLink, held: Money) -> Money {
         match link.role {
-            PartyRole::Guarantor => self.callable_locally(link.party, link.loan_id, held),
+            PartyRole::Guarantor => self.local_callable_amount(link.party, link.loan_id, held),
             PartyRole::Owner(id) => self.microfinance.pledge_cover((link.party, id), held),
             PartyRole::Member => {
                 let leader = self.microfinance.leader_of(link.party);
