@@ -196,7 +196,7 @@ impl Access {
     pub fn change(&mut self, change: AccessChange) -> Result<(), String> {
         match change {
             AccessChange::Order { order, by, at, proposal } => {
-                self.apply_access_command(order, by, at, proposal)?
+                self.apply_access_command(order, by, at, proposal)?;
             }
             AccessChange::Close { by, at } => self.enforce(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {

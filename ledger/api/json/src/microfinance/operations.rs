@@ -81,7 +81,9 @@ fn terms(fields: &Fields) -> Result<TakingsTerms, FieldError> {
     };
     let divisor: Option<u16> = fields.optional("minimum_divisor", integer)?;
     if divisor.is_some_and(|divisor| divisor == 0 || minimum.is_some()) {
-        return Err(fields.path_of("minimum_divisor").error("must be at least 1, and excludes minimum"));
+        return Err(fields
+            .path_of("minimum_divisor")
+            .error("must be at least 1, and cannot be combined with minimum"));
     }
     let terms = divisor.map_or(terms, |divisor| terms.with_minimum_divisor(divisor));
     match terms.first_contradiction() {

@@ -383,7 +383,7 @@ impl Report {
         let op = required(fields.iter().find(|(name, _)| name == "op"), &Path::Root, "op")?;
         let path = Path::Root.field("op");
         Self::read(text(&op.1, &path)?, fields)
-            .unwrap_or_else(|| Err(path.error("is not a report that this node knows")))
+            .unwrap_or_else(|| Err(path.error("is not a report that this node supports")))
     }
 }
 
@@ -608,7 +608,7 @@ mod tests {
         let unknown = Report::from_line(r#"{"op":"tick"}"#).unwrap_err();
         assert_eq!(
             (unknown.field.as_str(), unknown.reason.as_str()),
-            ("op", "is not a report that this node knows")
+            ("op", "is not a report that this node supports")
         );
         assert_eq!(
             Report::Decisions(vec![1, 2, 3]).in_parts(2),

@@ -272,7 +272,7 @@ impl MappingDraft {
         }
         writeln!(out, "\n[file]\ndelimiter = {}", quoted(&self.delimiter.to_string()))?;
         if let Some(encoding) = self.encoding {
-            writeln!(out, "encoding = {}", quoted(&encoding.column_reference().to_lowercase()))?;
+            writeln!(out, "encoding = {}", quoted(&encoding.name().to_lowercase()))?;
         }
         match (self.currency, &self.currencies) {
             (Some(currency), _) => writeln!(out, "\n[ledger]\nnumber = {} # {currency}", currency.number())?,

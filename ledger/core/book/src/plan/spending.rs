@@ -200,7 +200,7 @@ impl Book {
             }
             (SpendingKind::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
             (SpendingKind::Own, Effect::Settle { reserved }) => {
-                refunded = reserved.get().saturating_sub(amount)
+                refunded = reserved.get().saturating_sub(amount);
             }
             (SpendingKind::Own, Effect::Release { reserved, .. }) => {
                 (refunded, is_final) = (reserved.get(), true);

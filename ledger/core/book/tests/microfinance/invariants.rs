@@ -29,7 +29,7 @@ fn fee_earned(loan: &TakingsSummary) -> Money {
 /// Checks all loans after a step, given the loans before it.
 pub(super) fn check_step(bank: &Bank, before: &[TakingsSummary], step: StepKind) {
     let after: Vec<TakingsSummary> = bank.book.takings_loans().collect();
-    one_set_of_numbers(bank, &after);
+    views_agree_with_ledger(bank, &after);
     for loan in &after {
         fee_is_charged_once(loan);
         match before.iter().find(|earlier| earlier.id == loan.id) {
@@ -45,7 +45,7 @@ pub(super) fn check_step(bank: &Bank, before: &[TakingsSummary], step: StepKind)
     }
 }
 
-fn one_set_of_numbers(bank: &Bank, loans: &[TakingsSummary]) {
+fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsSummary]) {
     let sum = |amount: fn(&TakingsSummary) -> Money| loans.iter().map(amount).sum::<Money>().get();
     let shown = [
         sum(|loan| loan.principal),
