@@ -28,15 +28,17 @@ fn no_released_name_is_removed() {
 }
 
 /// Keys of an API description that are only documentation.
-const DOCUMENTATION_KEYS: &[&str] =
-    &["description", "summary", "example", "examples", "title", "version", "required"];
+const DOCUMENTATION_KEYS: &[&str] = &["description", "summary", "example", "examples", "title", "version"];
+
+/// A request field that every release has required, although the released descriptions do not say so.
+const ALWAYS_REQUIRED: (&str, &str) = ("/opening_balance", "side");
 
 /// The comparison of two API descriptions. A referenced schema may have been renamed or inlined.
 struct Comparison<'a> {
     old: &'a Value,
     new: &'a Value,
-    /// Pairs of references that have been or are being compared.
-    seen: BTreeSet<(String, String)>,
+    /// Pairs of references that have been or are being compared, and where.
+    seen: BTreeSet<([String; 2], Context)>,
     missing_paths: Vec<String>,
 }
 
@@ -49,6 +51,38 @@ fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
     reference(part).and_then(|path| document.pointer(path.strip_prefix('#')?)).unwrap_or(part)
 }
 
+/// Whether clients send or receive a part of the description. A named schema can be used in both ways.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Context {
+    Request,
+    Response,
+    Definition,
+}
+
+fn context_of(location: &str) -> Context {
+    match (location.starts_with("/paths/"), location.contains("/responses/")) {
+        (true, false) => Context::Request,
+        (true, true) => Context::Response,
+        (false, _) => Context::Definition,
+    }
+}
+
+/// Returns the fields that a response no longer guarantees, or that a request must now have.
+fn incompatible_requirements(old: &Value, new: &Value, location: &str) -> Vec<String> {
+    // A schema lists its required fields. A parameter or a body has a flag.
+    let required = |part: &Value| match &part["required"] {
+        Value::Array(fields) => fields.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+        Value::Bool(true) => BTreeSet::from(["itself".to_owned()]),
+        _optional => BTreeSet::new(),
+    };
+    let (old, new) = (required(old), required(new));
+    if context_of(location) == Context::Response {
+        return old.difference(&new).map(|field| format!("{location}: {field} became optional")).collect();
+    }
+    let is_new = |field: &&String| !(location.ends_with(ALWAYS_REQUIRED.0) && *field == ALWAYS_REQUIRED.1);
+    new.difference(&old).filter(is_new).map(|field| format!("{location}: {field} became required")).collect()
+}
+
 /// Records each path of the old description that is missing from the new one.
 fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Comparison<'_>) {
     // `oneOf` a named schema and null is the same as that schema with null among its types.
@@ -59,14 +93,18 @@ fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Co
     }
     if [old, new].iter().any(|part| reference(part).is_some()) {
         let pair = [old, new].map(|part| reference(part).unwrap_or(location).to_owned());
-        if comparison.seen.insert(pair.into()) {
+        if comparison.seen.insert((pair, context_of(location))) {
             collect_missing(resolve(comparison.old, old), resolve(comparison.new, new), location, comparison);
         }
         return;
     }
+    if context_of(location) != Context::Definition {
+        comparison.missing_paths.extend(incompatible_requirements(old, new, location));
+    }
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
-            for (key, old) in old.iter().filter(|(key, _)| !DOCUMENTATION_KEYS.contains(&key.as_str())) {
+            let is_compared = |key: &str| key != "required" && !DOCUMENTATION_KEYS.contains(&key);
+            for (key, old) in old.iter().filter(|(key, _)| is_compared(key)) {
                 match new.get(key) {
                     Some(new) => collect_missing(old, new, &format!("{location}/{key}"), comparison),
                     None => comparison.missing_paths.push(format!("{location}/{key}")),
@@ -95,20 +133,37 @@ fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Co
     }
 }
 
+fn incompatible_changes(old: &Value, new: &Value) -> Vec<String> {
+    let mut comparison = Comparison { old, new, seen: BTreeSet::new(), missing_paths: Vec::new() };
+    collect_missing(old, new, "", &mut comparison);
+    comparison.missing_paths
+}
+
 #[test]
 fn no_rest_route_parameter_or_field_is_removed() {
     let parse = |path: &Path| serde_json::from_str::<Value>(&read_text(path)).expect("JSON");
     let current = parse(&workspace().join("cluster/api/openapi.json"));
     for release in releases() {
         let old = parse(&release.join("openapi.json"));
-        let mut comparison =
-            Comparison { old: &old, new: &current, seen: BTreeSet::new(), missing_paths: Vec::new() };
-        collect_missing(&old, &current, "", &mut comparison);
-        assert!(
-            comparison.missing_paths.is_empty(),
-            "removed since {}: {:#?}",
-            release.display(),
-            comparison.missing_paths
-        );
+        let changes = incompatible_changes(&old, &current);
+        assert!(changes.is_empty(), "incompatible with {}: {changes:#?}", release.display());
     }
+}
+
+#[test]
+fn newly_required_request_field_and_newly_optional_response_field_are_incompatible() {
+    let description = |required: &[&str]| {
+        let schema = serde_json::json!({"schema": {"$ref": "#/components/schemas/Payment"}});
+        serde_json::json!({
+            "components": {"schemas": {"Payment": {"required": required}}},
+            "paths": {"pay": {"requestBody": schema, "responses": {"200": schema}}},
+        })
+    };
+    assert_eq!(
+        incompatible_changes(&description(&["amount"]), &description(&["id"])),
+        [
+            "/paths/pay/requestBody/schema: id became required",
+            "/paths/pay/responses/200/schema: amount became optional"
+        ]
+    );
 }

@@ -147,6 +147,7 @@ mod tests {
                 group(0, 1, &[1, 2, 5], Vec::new()),
                 group(1, 1, &[1, 2, 3], lags),
                 group(2, 0, &[1, 3, 4], Vec::new()),
+                group(3, 0, &[1, 2, 5], Vec::new()),
             ],
             silent: vec![(3, String::new()), (4, String::new())],
             healths: vec![wire::HealthReply { node: 1, archives, ..Default::default() }],
@@ -156,8 +157,9 @@ mod tests {
             "directory node 1 3/3 ok voters [1, 2, 5] 2 0 - - 0",
             "shard 1 node 1 2/3 at risk voters [1, 2, 3] 2 0 2048 3 s node 3 lags by 1,200",
             "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 - -",
+            "shard 3 no leader 3/3 STALLED voters [1, 2, 5] 2 0 2048 - -",
         ];
         assert_eq!(rows(&groups(&status)), expected);
-        assert_eq!(rows(&super::nodes(&status)), ["node 1 up - 3 2 -", "node 3 DOWN - 2 0 -"]);
+        assert_eq!(rows(&super::nodes(&status)), ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]);
     }
 }
