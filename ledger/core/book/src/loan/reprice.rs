@@ -379,7 +379,8 @@ impl LoanLifecycle<'_> {
             row.interest_carried = carried;
             let own_interest = (interest - carried).or_zero();
             let remaining = total - assigned - paid_later;
-            let principal = reprice_row(row, (own_interest, interest), remaining, bills_all);
+            let covered = covered_interest(row, interest, self.event_behaviour);
+            let principal = reprice_row(row, (own_interest, interest), covered, remaining, bills_all);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             if honours_grace && is_withheld {
                 // An advance payment has billed part of the deferred interest.
@@ -584,11 +585,24 @@ fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
     super::rational::exact(row.interest_planned) * super::rational::ratio(u64::from(part), row.planned_days())
 }
 
+/// Returns the interest that a row's payments cover. The borrower pays interest net of its subsidy, so that subsidy
+/// would be lost if the row billed only what was paid.
+fn covered_interest(row: &Row, interest: Money, behaviour: Behaviour) -> Money {
+    let paid = row.paid.interest;
+    if behaviour.keeps_past_subsidy() && paid.is_positive() {
+        (paid + row.subsidised).min(interest).max(paid)
+    } else {
+        paid
+    }
+}
+
 /// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the
-/// principal. A level row absorbs carried-over interest only up to its level, unless it `bills_all`.
+/// principal. A level row absorbs carried-over interest only up to its level, unless it `bills_all`. One whose paid
+/// principal leaves too little of its level for the interest bills only the `covered` interest.
 fn reprice_row(
     row: &mut Row,
     (own_interest, interest): (Money, Money),
+    covered: Money,
     remaining: Money,
     bills_all: bool,
 ) -> Money {
@@ -601,7 +615,7 @@ fn reprice_row(
         Level::Total(total) => {
             let is_ahead = paid.is_positive() && paid > total - interest && row.credited.is_zero();
             let billed = interest.min(total.max(own_interest));
-            row.due.interest = if is_ahead { row.paid.interest } else { billed.max(row.paid.interest) };
+            row.due.interest = if is_ahead { covered } else { billed.max(row.paid.interest) };
             (total - row.due.interest).or_zero()
         }
         Level::Principal(principal) => {
