@@ -1,7 +1,7 @@
 //! Hints that load memory into the CPU cache before it is needed.
 //!
 //! An ordinary read would do the same, but it holds up all later instructions until the memory arrives, so only a
-//! few cache misses overlap. `docs/internals/profiles.md` has the measured difference.
+//! few cache misses overlap. Decision 0001 has the measured difference.
 
 /// Starts loading a value into the cache, without waiting for it.
 #[cfg(target_arch = "x86_64")]

@@ -32,6 +32,7 @@ pub mod fees;
 pub mod findings;
 mod grace;
 pub mod holidays;
+mod levels;
 pub mod lifecycle;
 pub mod loans;
 mod losses;

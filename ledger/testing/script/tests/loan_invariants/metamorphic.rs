@@ -128,6 +128,24 @@ fn advance_payment_and_rate_change_commute() {
 }
 
 #[test]
+fn loan_drawn_again_after_settlement_is_rescheduled_like_a_new_one() {
+    let setup = example(0);
+    for change in [("periods", "14"), ("rate", "6")] {
+        let (mut redrawn, mut new) = (loan_after_steps(&setup, &[]), loan_after_steps(&setup, &[]));
+        for (op, amount) in [("prepay", redrawn.state.view.payoff.get()), ("disburse", setup.amount)] {
+            let operation = Operation { op, amount: Some(amount), on: setup.starts_on, options: Vec::new() };
+            assert_eq!(redrawn.submit(&operation), LoanStatus::Created);
+        }
+        let [redrawn, new] = [&mut redrawn, &mut new].map(|loan| {
+            assert_eq!(reschedule(loan, vec![(change.0, change.1.to_owned())]), LoanStatus::Created);
+            let instalments = loan.state.view.rows.iter().filter(|row| row.kind == RowKind::Instalment);
+            instalments.map(|row| (row.outstanding().principal, row.due.interest)).collect::<Vec<_>>()
+        });
+        assert_eq!(redrawn, new, "{change:?}");
+    }
+}
+
+#[test]
 fn waived_fee_is_not_part_of_the_annual_cost() {
     let mut loan = loan_after_steps(&example(1), STEPS_TO_EACH_STATE[0]);
     let (before, on) = (loan.state.view.payments_agreed.clone(), loan.scenario.today);
