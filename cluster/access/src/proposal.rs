@@ -117,6 +117,24 @@ impl Proposal {
         HEXLOWER.encode(&hasher.finalize())
     }
 
+    /// Checks that the request and its reason are small enough to be stored.
+    ///
+    /// # Errors
+    /// Returns a message for the requester.
+    pub fn check_size(&self) -> Result<(), String> {
+        if self.content.len() > CONTENT_MAX {
+            return Err(format!(
+                "the request needs approval, but its {} bytes are too large for a proposal; the maximum is \
+                 {CONTENT_MAX}: send less at once",
+                self.content.len()
+            ));
+        }
+        if self.reason.len() > REASON_MAX {
+            return Err(format!("a reason may have at most {REASON_MAX} bytes"));
+        }
+        Ok(())
+    }
+
     /// Returns the principal who decided the proposal, if any.
     pub fn decided_by(&self) -> Option<&Principal> {
         match &self.state {
@@ -214,16 +232,7 @@ impl Proposals {
         if self.find_pending_duplicate(&proposal).is_some() {
             return Ok(());
         }
-        if proposal.content.len() > CONTENT_MAX {
-            return Err(format!(
-                "a request of {} bytes is too large for a proposal; the maximum is {CONTENT_MAX}: \
-                 send less at once",
-                proposal.content.len()
-            ));
-        }
-        if proposal.reason.len() > REASON_MAX {
-            return Err(format!("a reason may have at most {REASON_MAX} bytes"));
-        }
+        proposal.check_size()?;
         let now = proposal.made_at;
         let pending_count = self.list.iter().filter(|other| other.status_at(now) == "waiting").count();
         if pending_count >= PENDING_MAX {

@@ -276,6 +276,8 @@ impl Gateway {
         if Behaviour::new(self.context.router.directory().behaviour).records_proposal_reasons() {
             proposal.reason = caller.map_or_else(String::new, |caller| caller.reason.clone());
         }
+        // The cluster directory checks this too, but a large request would not fit in its log.
+        proposal.check_size().map_err(ServeError::Rejected)?;
         self.change_access(AccessChange::Propose(proposal.clone()), call).await?;
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let id = directory.access.proposals().find_pending_duplicate(&proposal).map(|proposal| proposal.id);

@@ -32,6 +32,16 @@ async fn bank() -> Bank {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn full_batch_that_needs_approval_is_rejected_with_the_size_limit() {
+    let bank = bank().await;
+    let payment = |id: u32| serde_json::json!({"id": id, "debit_account_id": 1001, "credit_account_id": 1002, "amount": 6_000, "ledger": CNY, "code": 1});
+    let events: Vec<_> = (500_000..508_189).map(payment).collect();
+    let response =
+        bank.exec("anna", &format!("{}\n", serde_json::json!({"op": "create_transfers", "events": events})));
+    assert!(response.contains("needs approval") && response.contains("send less at once"), "{response}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn approver_sees_effects_and_outcome() {
     let bank = bank().await;
     // The account holds 900,000.00, and 1,000,000.00 is requested.
