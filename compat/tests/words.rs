@@ -70,10 +70,9 @@ fn context_of(location: &str) -> Context {
 /// Returns the fields that a response no longer guarantees, or that a request must now have.
 fn incompatible_requirements(old: &Value, new: &Value, location: &str) -> Vec<String> {
     // A schema lists its required fields. A parameter or a body has a flag.
-    let required = |part: &Value| match &part["required"] {
-        Value::Array(fields) => fields.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
-        Value::Bool(true) => BTreeSet::from(["itself".to_owned()]),
-        _optional => BTreeSet::new(),
+    let required = |part: &Value| -> BTreeSet<String> {
+        let fields = part["required"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        fields.chain((part["required"] == true).then_some("itself")).map(str::to_owned).collect()
     };
     let (old, new) = (required(old), required(new));
     if context_of(location) == Context::Response {
