@@ -306,7 +306,7 @@ class Loan:
 
     def is_non_accrual(self, day: date) -> bool:
         """Returns whether interest is recognised as income only when it is paid."""
-        late = max(self.days_past_due(day), self.waived_days if self.owed("principal") else 0)
+        late = max(self.days_past_due(day), self.waived_days if self.due_by(date.max) else 0)
         return late > int(self.terms.get("classification", {}).get("non_accrual", 89))
 
     def hold(self, day: date) -> None:

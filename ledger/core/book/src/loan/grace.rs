@@ -191,6 +191,16 @@ impl LoanLifecycle<'_> {
         }
     }
 
+    /// Shortens the deferral of interest if a prepayment has removed the instalment that was to bill it. A schedule
+    /// whose last instalment defers its interest cannot be planned again.
+    pub(super) fn end_interest_grace_before_last_instalment(&mut self) {
+        if self.event_behaviour.honours_interest_grace() && self.grace_of_instalments().interest > 0 {
+            let count = self.instalments().skip(self.schedule_start().instalments).count();
+            let grace_max = u16::try_from(count.saturating_sub(1)).unwrap_or(u16::MAX);
+            self.terms.grace.interest = self.terms.grace.interest.min(grace_max);
+        }
+    }
+
     /// Returns the keys of the instalments that must stay even if nothing is due on them, because the grace
     /// counts instalments.
     pub(super) fn rows_in_grace(&self) -> Vec<u32> {

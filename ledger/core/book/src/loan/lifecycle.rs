@@ -295,7 +295,7 @@ impl<'a> LoanLifecycle<'a> {
         let overpaid_before = self.overpaid;
         let is_repayment = matches!(event.kind, EventKind::Repay { .. } | EventKind::Prepay { .. });
         if is_repayment
-            || (self.concessions.waived_days_past_due > 0 && self.outstanding().principal.is_zero())
+            || (self.concessions.waived_days_past_due > 0 && self.outstanding().total().is_zero())
         {
             self.concessions.waived_days_past_due = 0;
         }

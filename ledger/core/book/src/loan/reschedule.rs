@@ -34,10 +34,14 @@ impl LoanLifecycle<'_> {
         self.instalments().filter_map(|index| self.rows.get(index)).enumerate().filter(is_past).count()
     }
 
-    /// Returns whether a later schedule has taken over from an instalment, which therefore accrues no more.
+    /// Returns whether an instalment accrues no more, because a later schedule has taken over from it or the next
+    /// instalment has already charged the days after it.
     fn is_period_closed(&self, ordinal: usize, row: &Row) -> bool {
+        let next = self.instalments().nth(ordinal.saturating_add(1)).and_then(|index| self.rows.get(index));
+        let is_next_charged =
+            next.is_some_and(|next| next.from > row.due_on && next.interest_settled.is_positive());
         self.event_behaviour.keeps_closed_periods_closed()
-            && (row.span.is_none() || ordinal < self.schedule_start().instalments)
+            && (row.span.is_none() || ordinal < self.schedule_start().instalments || is_next_charged)
     }
 
     /// Moves the instalment due on `from` to `to`. Later instalments follow at whole periods from the new
@@ -62,9 +66,10 @@ impl LoanLifecycle<'_> {
         let mut start = before;
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
         let row = self.instalments().nth(first).and_then(|index| self.rows.get(index));
-        // Principal that was paid on its due date stays paid on that date, as on an overdue instalment.
+        // An amount that was paid on its due date stays paid on that date, as on an overdue instalment.
         let is_billed = |row: &Row| {
             row.paid.principal.is_positive()
+                || row.paid.interest > row.paid_early.interest
                 || row.has_waived_debt()
                 || self.is_period_closed(first, row)
                 || self.is_marked_above_arrears(row, on)
@@ -494,6 +499,7 @@ impl LoanLifecycle<'_> {
         let keeps_until =
             last_needed.map(|row| row.due_on).filter(|_| self.event_behaviour.keeps_periods_contiguous());
         self.rows.retain(|row| is_needed(row) || Some(row.due_on) < keeps_until);
+        self.end_interest_grace_before_last_instalment();
         Ok(())
     }
 }

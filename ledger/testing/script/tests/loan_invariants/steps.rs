@@ -115,6 +115,9 @@ const FIRST_LONG_TERM_SEED: u64 = 2_000_000;
 /// The first seed that also uses grace on interest, instalment fees, late fees and more events on due dates.
 const FIRST_GRACE_SEED: u64 = 3_000_000;
 
+/// The first seed whose events are of only a few kinds.
+const FIRST_SWARM_SEED: u64 = 10_000_000;
+
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let rng = &mut Rng(seed);
@@ -159,7 +162,26 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
             step.kind = replacement.map_or(step.kind, |(_, kind)| kind);
         }
     }
+    if seed >= FIRST_SWARM_SEED {
+        restrict_to_few_kinds(&mut steps, rng);
+    }
     (setup, steps)
+}
+
+/// Draws all events from four kinds, and ends half of the waits on a due date. This is swarm testing: each kind then
+/// occurs repeatedly and in every order with the other three, which uniform sequences rarely reach.
+fn restrict_to_few_kinds(steps: &mut [Step], rng: &mut Rng) {
+    use Kind::{ChargeLater, DeferFar, MoveToToday, Reprice, Settle, WaiveFee, WaiveInterest, WaivePrincipal};
+    let others = [Settle, WaiveInterest, WaivePrincipal, WaivePrincipal, Reprice, DeferFar, MoveToToday];
+    let all = [&KINDS[1..CONTINUING_KINDS], &others, &[ChargeLater, WaiveFee]].concat();
+    let kinds = [(); 4].map(|()| rng.choose(&all));
+    for step in steps {
+        step.kind = match step.kind {
+            Kind::Wait(_) if rng.one_in(2) => Kind::WaitUntilDue,
+            Kind::Wait(_) | Kind::WaitUntilDue => step.kind,
+            _ => rng.choose(&kinds),
+        };
+    }
 }
 
 fn add_grace_and_fees(setup: &mut Setup, rng: &mut Rng) {

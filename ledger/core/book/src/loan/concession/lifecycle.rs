@@ -64,7 +64,7 @@ impl LoanLifecycle<'_> {
     /// repayment.
     pub(crate) fn days_in_default(&self, as_of: Day) -> u32 {
         let (days, waived) = (self.days_past_due(as_of), self.concessions.waived_days_past_due);
-        if waived > days && self.outstanding().principal.is_positive() { waived } else { days }
+        if waived > days && self.outstanding().total().is_positive() { waived } else { days }
     }
 
     /// Waives principal that is not due yet, in a row of its own, and recalculates the instalments.
