@@ -21,6 +21,7 @@ impl LoanLifecycle<'_> {
             // An instalment that the change makes due today is not final yet.
             self.billed_before = self.billed_before.min(Some(on));
         }
+        self.settle_if_fully_repaid(on);
         let advance = self.withdraw_advance_payments(on);
         change(self)?;
         if !advance.keys().all(|key| self.rows.iter().any(|row| row.key == key)) {

@@ -132,7 +132,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the principal of an instalment that an early settlement paid before the loan was drawn again.
-    fn principal_settled_before_draw(&self, row: &Row) -> Money {
+    pub(super) fn principal_settled_before_draw(&self, row: &Row) -> Money {
         let is_excluded_from_levels = self.event_behaviour.keeps_settlement_final()
             && self.contract.interest_on == InterestOn::Schedule
             && !self.is_interest_fixed();

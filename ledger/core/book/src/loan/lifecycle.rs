@@ -294,8 +294,7 @@ impl<'a> LoanLifecycle<'a> {
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
         let is_repayment = matches!(event.kind, EventKind::Repay { .. } | EventKind::Prepay { .. });
-        if is_repayment
-            || (self.concessions.waived_days_past_due > 0 && self.outstanding().total().is_zero())
+        if is_repayment || (self.concessions.waived_days_past_due > 0 && self.outstanding().total().is_zero())
         {
             self.concessions.waived_days_past_due = 0;
         }
@@ -451,8 +450,14 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     /// Returns the day up to which the actual balance affects the schedule. A charge-off freezes the
-    /// schedule.
+    /// schedule. If the day of the last repayment of principal accrues, that day is included, because its interest is
+    /// certain and already payable.
     pub(super) fn repricing_cutoff(&self, day: Day) -> Day {
+        let latest = self.movements.iter().map(|(day, _)| *day).fold(day, Day::max);
+        let is_repaid = latest > day
+            && self.event_behaviour.keeps_settlement_final()
+            && self.outstanding().principal.is_zero();
+        let day = if is_repaid { latest } else { day };
         self.charged_off.map_or(day, |charged_off| charged_off.on.min(day))
     }
 

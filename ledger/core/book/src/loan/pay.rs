@@ -525,6 +525,21 @@ impl LoanLifecycle<'_> {
         self.pay(amount, on, InAdvance::NextInstalments, effect)
     }
 
+    /// Treats a loan as settled early if advance payments have repaid it and no future interest was due, as at a rate of
+    /// zero. A change of its terms would otherwise charge interest on the repaid instalments.
+    pub(super) fn settle_if_fully_repaid(&mut self, on: Day) {
+        let mut future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
+        let is_repaid = self.event_behaviour.keeps_settlement_final()
+            && self.contract.interest_on == InterestOn::Schedule
+            && !self.is_settled_early
+            && self.current_instalment_index(on).is_some()
+            && self.outstanding().principal.is_zero()
+            && future.all(|row| row.due.interest.is_zero());
+        if is_repaid {
+            self.stop_interest_on_settled(on);
+        }
+    }
+
     /// Stops interest on the early-settled principal from a date, so that only later draws accrue.
     fn stop_interest_on_settled(&mut self, on: Day) {
         self.switch_bullet_to_daily();

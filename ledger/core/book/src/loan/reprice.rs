@@ -375,11 +375,14 @@ impl LoanLifecycle<'_> {
                 continue;
             }
             let bills_all = self.billed_before.is_some() && indices.last() == Some(index);
+            let settled =
+                self.rows.get(*index).map_or(Money::ZERO, |row| self.principal_settled_before_draw(row));
             let Some(row) = self.rows.get_mut(*index) else { continue };
             row.interest_carried = carried;
             let own_interest = (interest - carried).or_zero();
             let remaining = total - assigned - paid_later;
-            let covered = covered_interest(row, interest, self.event_behaviour);
+            let is_prepaid = row.principal_scheduled_paid() > settled && row.credited.is_zero();
+            let covered = is_prepaid.then(|| covered_interest(row, interest, self.event_behaviour));
             let principal = reprice_row(row, (own_interest, interest), covered, remaining, bills_all);
             carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
             if honours_grace && is_withheld {
@@ -597,12 +600,12 @@ fn covered_interest(row: &Row, interest: Money, behaviour: Behaviour) -> Money {
 }
 
 /// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the
-/// principal. A level row absorbs carried-over interest only up to its level, unless it `bills_all`. One whose paid
-/// principal leaves too little of its level for the interest bills only the `covered` interest.
+/// principal. A level row absorbs carried-over interest only up to its level, unless it `bills_all`. A row with an advance
+/// payment has `covered` interest, and bills only that if its paid principal leaves too little of its level.
 fn reprice_row(
     row: &mut Row,
     (own_interest, interest): (Money, Money),
-    covered: Money,
+    covered: Option<Money>,
     remaining: Money,
     bills_all: bool,
 ) -> Money {
@@ -613,9 +616,9 @@ fn reprice_row(
             (total - row.due.interest).or_zero()
         }
         Level::Total(total) => {
-            let is_ahead = paid.is_positive() && paid > total - interest && row.credited.is_zero();
             let billed = interest.min(total.max(own_interest));
-            row.due.interest = if is_ahead { covered } else { billed.max(row.paid.interest) };
+            row.due.interest =
+                covered.filter(|_| paid > total - interest).unwrap_or(billed.max(row.paid.interest));
             (total - row.due.interest).or_zero()
         }
         Level::Principal(principal) => {

@@ -12,7 +12,9 @@ use super::money::{Money, Parts};
 use super::reprice::level_of;
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
-use fen_terms::{Amortisation, Day, FlatBase, InterestMethod, Percent, Period, Rate, Terms, Timing, spans};
+use fen_terms::{
+    Accrual, Amortisation, Day, FlatBase, InterestMethod, Percent, Period, Rate, Terms, Timing, spans,
+};
 use num_rational::BigRational;
 
 impl LoanLifecycle<'_> {
@@ -181,13 +183,17 @@ impl LoanLifecycle<'_> {
             }
         }
         let later = self.instalments().skip(first.saturating_add(1)).filter_map(|index| self.rows.get(index));
-        let irregular: Vec<(u32, u64)> =
-            later.filter(|row| is_irregular(row)).map(|row| (row.key, row.planned_days())).collect();
+        // Holidays make periods of very different lengths, each charged by its days.
+        let follows_holidays = self.contract.holidays.is_some() && self.terms.accrual == Accrual::Daily;
+        let irregular: Vec<(u32, u64)> = later
+            .filter(|row| follows_holidays || is_irregular(row))
+            .map(|row| (row.key, row.planned_days()))
+            .collect();
         self.set_due_dates([kept, moved].concat(), first)?;
         self.switch_bullet_to_daily();
         if prorates {
             self.prorate_period(first)?;
-            // Later periods that an earlier move made irregular are whole periods again.
+            // Later periods that an earlier move or a holiday made irregular have new lengths too.
             for (key, days_before) in irregular.into_iter().chain([(key, days_before)]) {
                 self.prorate_fixed_interest(key, days_before);
             }

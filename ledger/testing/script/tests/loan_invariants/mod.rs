@@ -27,7 +27,7 @@ use fen_json::loan_reply::LoanResponse;
 use fen_terms::{Percent, Rate};
 use invariants::{INVARIANTS, Transition, everything_is_recoverable};
 use pricing::{PRICING_INVARIANTS, announced_rate_is_applied, preview_matches, quote_matches};
-use scenario::{LOAN, Observation, Operation, Scenario, Setup};
+use scenario::{LOAN, LoanHarness, Observation, Operation, Setup};
 use steps::{KINDS, Kind, Rng, Step, example, random_rate, random_sequence};
 
 /// A violated invariant.
@@ -39,7 +39,7 @@ struct Violation {
 
 /// A scenario whose invariants are checked after every step.
 struct CheckedLoan {
-    scenario: Scenario,
+    scenario: LoanHarness,
     state: Observation,
     latest_event_on: fen_terms::Day,
     was_settled: bool,
@@ -48,7 +48,7 @@ struct CheckedLoan {
 
 impl CheckedLoan {
     fn disburse(setup: &Setup, behaviour: Behaviour) -> Result<Self, Violation> {
-        let mut scenario = Scenario::new(setup, behaviour);
+        let mut scenario = LoanHarness::new(setup, behaviour);
         let (on, options) = (setup.starts_on, setup.terms.clone());
         let status = scenario.submit(&Operation { op: "disburse", amount: Some(setup.amount), on, options });
         let Some(state) = scenario.observe() else {
@@ -256,6 +256,7 @@ fn invariants_hold_for_regression_seeds() {
         3_245_119, 3_249_782, 3_252_745, 3_258_107, 3_259_797, 3_260_957, 3_282_356, 3_291_153, 3_305_096,
         3_309_211, 3_309_719, 3_316_359, 3_316_884, 3_525_204, 3_525_527, 3_526_401, 3_528_213, 3_617_215,
         3_718_880, 3_801_003, 3_821_832, 3_959_741, 4_026_989, 4_118_013, 4_120_063, 4_138_953, 4_204_443,
+        4_328_024, 4_330_390, 4_515_013, 4_540_064,
     ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
     }

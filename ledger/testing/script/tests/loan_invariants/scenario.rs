@@ -86,7 +86,8 @@ impl fmt::Display for Observation {
     }
 }
 
-pub(crate) struct Scenario {
+/// A book with one product and one loan, and the golden script of the steps so far.
+pub(crate) struct LoanHarness {
     pub(crate) book: Book,
     clock: u64,
     pub(crate) product: Product,
@@ -128,7 +129,7 @@ fn parse(line: &Value) -> ExecCommand {
     command.unwrap_or_else(|error| panic!("{text}: {}: {}", error.field, error.reason))
 }
 
-impl Scenario {
+impl LoanHarness {
     /// Creates a book with the product, ready for the disbursement.
     pub(crate) fn new(setup: &Setup, behaviour: Behaviour) -> Self {
         let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples/products");

@@ -1,7 +1,7 @@
 //! Random products and steps. A step stores its kind and a seed, and derives its amounts and dates from the
 //! loan's state when it runs, so that other steps can be removed when a failure is shrunk.
 
-use super::scenario::{Operation, Options, Scenario, Setup};
+use super::scenario::{LoanHarness, Operation, Options, Setup};
 use fen_book::loan::row::RowKind;
 use fen_book::loan::view::LoanView;
 use fen_terms::{Day, RateBasis};
@@ -171,7 +171,9 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
 /// Draws all events from four kinds, and ends half of the waits on a due date. This is swarm testing: each kind then
 /// occurs repeatedly and in every order with the other three, which uniform sequences rarely reach.
 fn restrict_to_few_kinds(steps: &mut [Step], rng: &mut Rng) {
-    use Kind::{ChargeLater, DeferFar, MoveToToday, Reprice, Settle, WaiveFee, WaiveInterest, WaivePrincipal};
+    use Kind::{
+        ChargeLater, DeferFar, MoveToToday, Reprice, Settle, WaiveFee, WaiveInterest, WaivePrincipal,
+    };
     let others = [Settle, WaiveInterest, WaivePrincipal, WaivePrincipal, Reprice, DeferFar, MoveToToday];
     let all = [&KINDS[1..CONTINUING_KINDS], &others, &[ChargeLater, WaiveFee]].concat();
     let kinds = [(); 4].map(|()| rng.choose(&all));
@@ -243,7 +245,7 @@ impl Step {
 
     /// Returns the event for the loan's current state, or `None` if the step is not an event or does not
     /// apply.
-    pub(crate) fn operation(&self, scenario: &Scenario, view: &LoanView) -> Option<Operation> {
+    pub(crate) fn operation(&self, scenario: &LoanHarness, view: &LoanView) -> Option<Operation> {
         let rng = &mut Rng(self.seed);
         let on = scenario.today.plus_days(-self.backdated_days)?;
         let due: i128 =
