@@ -6,7 +6,7 @@ use crate::packed::PackedIndex;
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::slots::{SlotIndex, hash_of};
-use std::collections::BTreeMap;
+use core::num::NonZeroU32;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The amount by which an account may exceed its flag's balance constraint: an overdraft or a credit limit.
@@ -25,6 +25,29 @@ pub struct LimitRecord {
 /// The value of [`LimitRecord::reserved`] while the limit is the one that the account was opened with.
 const OPENING_LIMIT_MARKER: [u32; 3] = [1, 0, 0];
 
+/// The position of each account's limit record, by slot. Every debit of an account with a limit looks it up, so this is
+/// an array: four bytes for each account up to the last one with a limit.
+#[derive(Default)]
+struct LimitPositions(Vec<Option<NonZeroU32>>);
+
+impl LimitPositions {
+    fn get(&self, slot: AccountSlot) -> Option<usize> {
+        let number = (*self.0.get(slot_to_index(slot))?)?;
+        usize::try_from(number.get()).ok()?.checked_sub(1)
+    }
+
+    fn insert(&mut self, slot: AccountSlot, position: usize) {
+        let index = slot_to_index(slot);
+        if self.0.len() <= index {
+            self.0.resize(index.saturating_add(1), None);
+        }
+        let number = u32::try_from(position.saturating_add(1)).expect("an account has at most one limit");
+        if let Some(entry) = self.0.get_mut(index) {
+            *entry = NonZeroU32::new(number);
+        }
+    }
+}
+
 /// **Invariants.** Slots are dense and in timestamp order. An account has a limit record if and only if its
 /// flags include [`AccountFlags::HAS_LIMIT`].
 pub struct Accounts {
@@ -32,7 +55,7 @@ pub struct Accounts {
     pub(crate) limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
     index: SlotIndex,
     packed_index: PackedIndex,
-    limit_of: BTreeMap<AccountSlot, usize>,
+    limit_positions: LimitPositions,
     /// The slots that this shard serves, if it has been split. Accounts in other slots remain in the table,
     /// but lookups do not find them.
     pub(crate) served: Option<Box<Slots>>,
@@ -51,9 +74,12 @@ impl Accounts {
         limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
         index: SlotIndex,
     ) -> Self {
-        let limit_of = limits.iter().enumerate().map(|(position, record)| (record.slot, position)).collect();
+        let mut limit_positions = LimitPositions::default();
+        for (position, record) in limits.iter().enumerate() {
+            limit_positions.insert(record.slot, position);
+        }
         let packed_index = PackedIndex::default();
-        Self { table, limits, index, packed_index, limit_of, served: None, packed_for: None }
+        Self { table, limits, index, packed_index, limit_positions, served: None, packed_for: None }
     }
 
     /// Returns the number of accounts.
@@ -145,16 +171,16 @@ impl Accounts {
 
     /// Returns an account's limit, or zero if it has none.
     pub fn limit(&self, slot: AccountSlot) -> Amount {
-        self.limit_of.get(&slot).map_or(Amount::ZERO, |position| self.limits.get(*position).limit)
+        self.limit_positions.get(slot).map_or(Amount::ZERO, |position| self.limits.get(position).limit)
     }
 
     pub(crate) fn set_limit(&mut self, slot: AccountSlot, limit: Amount) {
-        if let Some(position) = self.limit_of.get(&slot) {
-            let record = self.limits.get_mut(*position);
+        if let Some(position) = self.limit_positions.get(slot) {
+            let record = self.limits.get_mut(position);
             (record.limit, record.reserved) = (limit, [0; 3]);
         } else {
             let position = self.limits.push(LimitRecord { limit, slot, reserved: [0; 3] });
-            self.limit_of.insert(slot, position);
+            self.limit_positions.insert(slot, position);
             let account = self.get_mut(slot);
             account.flags = account.flags.with(AccountFlags::HAS_LIMIT);
         }
@@ -162,17 +188,17 @@ impl Accounts {
 
     /// Records that an account's current limit is the one it was opened with.
     pub(crate) fn mark_opening_limit(&mut self, slot: AccountSlot) {
-        if let Some(position) = self.limit_of.get(&slot) {
-            self.limits.get_mut(*position).reserved = OPENING_LIMIT_MARKER;
+        if let Some(position) = self.limit_positions.get(slot) {
+            self.limits.get_mut(position).reserved = OPENING_LIMIT_MARKER;
         }
     }
 
     /// Returns whether an account was definitely not opened with this non-zero limit: it never had a limit,
     /// or still has a different opening limit.
     pub(crate) fn was_not_opened_with_limit(&self, limit: Amount, slot: AccountSlot) -> bool {
-        self.limit_of
-            .get(&slot)
-            .map(|position| self.limits.get(*position))
+        self.limit_positions
+            .get(slot)
+            .map(|position| self.limits.get(position))
             .is_none_or(|record| record.limit != limit && record.reserved == OPENING_LIMIT_MARKER)
     }
 
