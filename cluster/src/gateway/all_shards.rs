@@ -11,7 +11,7 @@ use fen_api::{records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{self, Home};
 use fen_book::{AccountId, Behaviour, EVENTS_MAX, Transfer, TransferId};
-use fen_json::reply::Document;
+use fen_json::reply::RawJson;
 use fen_json::report::Report;
 use fen_raft::GroupId;
 use futures_util::FutureExt;
@@ -366,7 +366,7 @@ impl Gateway {
     ) -> Result<wire::LoanDocuments, ServeError> {
         let ids = ids.ids.into_iter().map(|id| records::wide(Some(id))).collect();
         let found = self.report(&Report::Loans(ids), call).await?.into_iter();
-        let message = |found: Option<Document>| wire::FoundLoan { json: found.map(|document| document.0) };
+        let message = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
         Ok(wire::LoanDocuments { found: found.map(message).collect() })
     }
 

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
 use fen_json::agreement_reply::AgreementsResponse;
-use fen_json::reply::Document;
+use fen_json::reply::RawJson;
 use fen_json::report::{Report, ReportSubject};
 use fen_json::responses::Minor;
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalance};
@@ -77,7 +77,7 @@ impl Gateway {
         &self,
         report: &Report,
         call: &Call,
-    ) -> Result<Vec<Option<Document>>, ServeError> {
+    ) -> Result<Vec<Option<RawJson>>, ServeError> {
         Self::set_audit_subject(|| audit_subject(report));
         let (mut scope, mut narrowed) = (self.read_scope(report_operation(report)), report.clone());
         if let Some(filter) = narrowed.loan_filter()

@@ -247,7 +247,7 @@ pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
         Failure::unreachable(translate!("cli-batch-cannot-be-read", path = path.display(), error))
             .help(text!("cli-batch-check-path-of-rules-file"))
     })?;
-    LoadedRules::parse(&bytes).map_err(|reason| {
+    LoadedRules::parse_rules(&bytes).map_err(|reason| {
         Failure::usage(format!("{}: {reason}", path.display()))
             .help(text!("cli-batch-ops-examples-batch-toml-explains-every-key"))
     })

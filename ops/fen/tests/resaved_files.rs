@@ -205,7 +205,7 @@ fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec
 
 #[test]
 fn resaved_payment_files_pay_the_same() {
-    let rules = |name: &str| LoadedRules::parse(&sample(name)).unwrap();
+    let rules = |name: &str| LoadedRules::parse_rules(&sample(name)).unwrap();
     for (name, with) in [
         ("payments/salaries.csv", "payments/salaries.toml"),
         ("payments/loans.csv", "payments/loans.toml"),

@@ -136,7 +136,7 @@ pub(super) fn load_rules(directory: &std::path::Path, name: &str) -> Result<Load
         _ => return Err(FormError::of("rules", MessageCatalog::current().staff.no_such_rules)),
     };
     match std::fs::read(&path) {
-        Ok(bytes) => LoadedRules::parse(&bytes)
+        Ok(bytes) => LoadedRules::parse_rules(&bytes)
             .map_err(|message| FormError::of("rules", format!("{}: {message}", path.display()))),
         Err(_) if name.is_empty() => Ok(LoadedRules::default()),
         Err(error) => Err(FormError::of("rules", format!("{}: {error}", path.display()))),

@@ -9,7 +9,7 @@ use fen_api::{feed, records, reports, statements, wire};
 use fen_book::clearing::{as_submitted, is_clearing};
 use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
-use fen_json::reply::Document;
+use fen_json::reply::RawJson;
 use fen_json::report::Report;
 use fen_ledger::reports::TrialBalance;
 use fen_ledger::search::booked_in;
@@ -175,7 +175,7 @@ impl ShardReader<'_> {
             }
             None => self.read_state(move |machine| report.answer(machine.shard().book())).await?,
         };
-        let document = |found: Option<Document>| wire::FoundLoan { json: found.map(|document| document.0) };
+        let document = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
         Ok(encoded(&wire::LoanDocuments { found: found.documents().into_iter().map(document).collect() }))
     }
 

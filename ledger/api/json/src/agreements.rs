@@ -50,7 +50,7 @@ pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProd
 }
 
 /// Parses the events of a line for an operation on an agreement or a receivable.
-pub fn agreements(
+pub fn parse_agreement_orders(
     op: WriteOperation,
     json: &Json,
     fields: &[Field],

@@ -1,6 +1,6 @@
 //! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
-use super::agreements::{agreements, deposit_products};
+use super::agreements::{deposit_products, parse_agreement_orders};
 use super::filters::{account_filter, query_filter};
 use super::line::{Field, batch, elements, ids, single_field, values};
 use super::loans::{LoanEvent, business_date, loan_events};
@@ -155,7 +155,10 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
                 return if operation.spec().area == OperationArea::Loans {
                     Ok(ExecCommand::Loans(operation.name(), loan_events(op, json, fields)?))
                 } else {
-                    Ok(ExecCommand::Agreements(operation.name(), agreements(operation, json, fields)?))
+                    Ok(ExecCommand::Agreements(
+                        operation.name(),
+                        parse_agreement_orders(operation, json, fields)?,
+                    ))
                 };
             }
             let writes = WriteOperation::ALL.iter().map(|operation| operation.name());

@@ -55,9 +55,9 @@ pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option
 
 /// A result that is already serialized as JSON.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Document(pub String);
+pub struct RawJson(pub String);
 
-impl JsonResponse for Document {
+impl JsonResponse for RawJson {
     fn write(&self, out: &mut String) {
         out.push_str(&self.0);
     }

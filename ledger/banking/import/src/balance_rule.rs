@@ -54,7 +54,7 @@ impl BalanceRule {
             checker
                 .check_day(day)
                 .iter()
-                .for_each(|checked_row| evidence.observe(checked_row, self.rounding));
+                .for_each(|checked_row| evidence.record_debit_sign(checked_row, self.rounding));
         }
         match evidence.rejection_reason() {
             None => Ok(()),

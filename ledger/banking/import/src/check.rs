@@ -46,7 +46,7 @@ struct SpreadsheetRoundingDetector {
 }
 
 impl SpreadsheetRoundingDetector {
-    fn observe(&mut self, line: u64, cell: &str) {
+    fn record_debit_sign(&mut self, line: u64, cell: &str) {
         let is_long = cell.len() > SPREADSHEET_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
         if !is_long {
             return;
@@ -209,7 +209,7 @@ impl FirstPass {
                     }
                     non_data_lines.drain(..).for_each(|row| self.record_bad_row(&row));
                     good += 1;
-                    sums.observe(&entry);
+                    sums.record_debit_sign(&entry);
                     self.add_row(entry)?;
                 }
                 Err(row)
@@ -251,11 +251,11 @@ impl FirstPass {
     /// Adds a row that moves money.
     fn add_row(&mut self, entry: ImportRow) -> Result<(), ImportError> {
         if entry.side == Side::Debit {
-            self.debits.observe(entry.line, entry.amount);
+            self.debits.record_debit_sign(entry.line, entry.amount);
         }
-        self.fees.observe(entry.line, entry.fee);
-        self.trend.observe(&entry);
-        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.observe(entry.line, cell));
+        self.fees.record_debit_sign(entry.line, entry.fee);
+        self.trend.record_debit_sign(&entry);
+        entry.key.text.split(KEY_SEPARATOR).for_each(|cell| self.numbers.record_debit_sign(entry.line, cell));
         self.rows = self.rows.max(entry.number);
         self.spool.push(entry)
     }
@@ -297,7 +297,7 @@ impl FirstPass {
         };
         self.spool.finish()?;
         let mut accounts = SpreadsheetRoundingDetector::default();
-        self.accounts.iter().for_each(|account| accounts.observe(0, &account.name));
+        self.accounts.iter().for_each(|account| accounts.record_debit_sign(0, &account.name));
         self.warnings.extend(accounts.account_warning());
         self.warnings.extend(self.numbers.key_warning());
         Ok(FirstPassResult {

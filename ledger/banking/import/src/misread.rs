@@ -33,7 +33,7 @@ struct SignCheckCounts {
 
 impl MisreadDetector {
     /// Adds a row to the evidence. `rounding` is the source's rounding tolerance.
-    pub(crate) fn observe(&mut self, checked_row: &CheckedRow, rounding: i128) {
+    pub(crate) fn record_debit_sign(&mut self, checked_row: &CheckedRow, rounding: i128) {
         let row = &checked_row.row;
         let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
         let is_broken = agreement == BalanceMatch::Breaks;
@@ -105,7 +105,10 @@ mod tests {
             code: 1,
             user_data: (0, 0, 0),
         });
-        checker.check_day(rows.collect()).iter().for_each(|checked_row| evidence.observe(checked_row, 0));
+        checker
+            .check_day(rows.collect())
+            .iter()
+            .for_each(|checked_row| evidence.record_debit_sign(checked_row, 0));
         evidence.rejection_reason().map(|(message, _)| message)
     }
 

@@ -101,7 +101,7 @@ impl MinusInference {
 
     /// Records an amount that is marked as a debit. Credits need no rule: a credit with a minus debits the
     /// account under either meaning.
-    pub(crate) fn observe(&mut self, line: u64, amount: i128) {
+    pub(crate) fn record_debit_sign(&mut self, line: u64, amount: i128) {
         if amount != 0 {
             let seen = if amount < 0 { &mut self.minus } else { &mut self.unsigned_line };
             seen.get_or_insert(line);
@@ -208,7 +208,7 @@ mod tests {
     fn signed_amounts(specified: Option<MinusMeaning>, entries: &[ImportRow]) -> Result<Vec<i128>, String> {
         let mut inference = MinusInference::new(specified);
         let debits = entries.iter().filter(|entry| entry.side == Side::Debit);
-        debits.for_each(|entry| inference.observe(entry.line, entry.amount));
+        debits.for_each(|entry| inference.record_debit_sign(entry.line, entry.amount));
         let minus = inference.minus()?;
         Ok(entries.iter().map(|entry| entry.signed_amount(minus)).collect())
     }

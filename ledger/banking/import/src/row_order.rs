@@ -26,7 +26,7 @@ struct LastRow {
 
 impl OrderDetector {
     /// Records the next row of the file.
-    pub(crate) fn observe(&mut self, entry: &ImportRow) {
+    pub(crate) fn record_debit_sign(&mut self, entry: &ImportRow) {
         let index = entry.account as usize;
         if index >= self.last.len() {
             self.last.resize(index + 1, None);
@@ -61,7 +61,7 @@ mod tests {
             let user_data = (0, 0, 0);
             let (side, fee, contra, code) = (Side::Signed, 0, 0, 1);
             let key = "".into();
-            detector.observe(&ImportRow {
+            detector.record_debit_sign(&ImportRow {
                 number,
                 line: number,
                 section: 0,

@@ -136,7 +136,7 @@ pub(crate) struct SummaryDetector {
 
 impl SummaryDetector {
     /// Adds an ordinary row to the totals.
-    pub(crate) fn observe(&mut self, entry: &ImportRow) {
+    pub(crate) fn record_debit_sign(&mut self, entry: &ImportRow) {
         self.count += 1;
         let is_debit = entry.side == Side::Debit || entry.amount < 0;
         let sum = if is_debit { &mut self.debits } else { &mut self.credits };
@@ -209,7 +209,7 @@ mod tests {
         for ((name, amount), line) in rows.iter().zip(1..) {
             match summary_kind(name) {
                 Some(kind) => assert_eq!(sums.hold_back(kind, row(line, *amount), String::new()), None),
-                None => sums.observe(&row(line, *amount)),
+                None => sums.record_debit_sign(&row(line, *amount)),
             }
         }
         sums.finish().1.iter().map(|(_, row)| row.line).collect()

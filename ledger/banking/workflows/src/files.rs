@@ -138,7 +138,7 @@ impl LoadedRules {
     ///
     /// # Errors
     /// Returns an error message that includes the location.
-    pub fn parse(bytes: &[u8]) -> Result<Self, String> {
+    pub fn parse_rules(bytes: &[u8]) -> Result<Self, String> {
         let text = Rules::decode(bytes)?;
         Ok(Self { rules: Rules::parse(&text)?, text })
     }

@@ -59,7 +59,7 @@ pub enum InterestError {
 }
 
 /// Parses a date from a response.
-fn day(text: &str) -> Result<Day, InterestError> {
+fn parse_day(text: &str) -> Result<Day, InterestError> {
     Day::parse(text).ok_or_else(|| invalid_response(&format!("'{text}' is not a valid date")))
 }
 
@@ -88,7 +88,7 @@ struct DepositHistory {
 }
 
 /// Loads a deposit's history, optionally overriding the value date of one transfer.
-fn read(
+fn load_deposit_history(
     books: &dyn Connection,
     account: AccountId,
     value_date_override: Option<(TransferId, Day)>,
@@ -108,7 +108,8 @@ fn read(
         terms.early = None;
     }
     let today = books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
-    let (opened_on, closed_on) = (day(&view.opened_on)?, view.closed_on.as_deref().map(day).transpose()?);
+    let (opened_on, closed_on) =
+        (parse_day(&view.opened_on)?, view.closed_on.as_deref().map(day).transpose()?);
     let mut deposit = Deposit {
         opened_on,
         through: closed_on.or(today).unwrap_or(opened_on),
@@ -133,7 +134,7 @@ fn read(
         core::iter::once(transfer_id.get()).chain(steps).map(move |id| (id, on))
     });
     let value_dates: BTreeMap<u128, Day> = value_dates.chain(value_date_override).collect();
-    let (movements, mut reversals) = movements(books, account, &deposit, &value_dates, &mut posted)?;
+    let (movements, mut reversals) = load_movements(books, account, &deposit, &value_dates, &mut posted)?;
     deposit.movements = movements;
     // Drops pairs in which the payment or its reversal is still in the future.
     reversals.retain(|reversal| today.is_none_or(|today| reversal.since() <= today));
@@ -156,7 +157,7 @@ pub fn explain(
     each_day: bool,
 ) -> Result<InterestReport, InterestError> {
     let DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted } =
-        read(books, account, None)?;
+        load_deposit_history(books, account, None)?;
     let calculations = if deposit.through <= deposit.opened_on {
         Vec::new()
     } else {
@@ -189,7 +190,8 @@ pub fn correction(
     on: Day,
 ) -> Result<Correction, InterestError> {
     let earned = |value_date_override| -> Result<Correction, InterestError> {
-        let DepositHistory { deposit, reversals, today, .. } = read(books, account, value_date_override)?;
+        let DepositHistory { deposit, reversals, today, .. } =
+            load_deposit_history(books, account, value_date_override)?;
         let through = posted_through(&deposit, today.unwrap_or(deposit.through));
         if through <= deposit.opened_on {
             return Ok(Correction { interest: 0, tax: 0 });
@@ -214,7 +216,7 @@ fn posted_through(deposit: &Deposit, today: Day) -> Day {
 
 /// Returns a deposit's inflows and outflows, and the reversed payments among them. The deposit's own interest
 /// is excluded and added to `postings` by booking date.
-fn movements(
+fn load_movements(
     books: &dyn Connection,
     account_id: AccountId,
     deposit: &Deposit,

@@ -150,7 +150,7 @@ pub fn agree(
 }
 
 fn unexpected_response() -> OrderError {
-    OrderError::InvalidResponse("it belongs to a different command".to_owned())
+    OrderError::InvalidResponse("its type does not match the command".to_owned())
 }
 
 fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, OrderError> {

@@ -56,7 +56,7 @@ fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandO
     decisive.ok_or_else(|| OrderError::InvalidResponse("no transfer of the chain has a result".to_owned()))
 }
 
-/// Posts a voucher atomically. Without a customer file, its narrative cannot be stored and it is rejected.
+/// Posts a voucher atomically. The customer file stores its narrative, so without that file every new voucher is rejected.
 ///
 /// # Errors
 /// Returns an error if the voucher is invalid, awaits approval or has no outcome. A retry is idempotent.

@@ -203,7 +203,7 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
 
 /// Benchmarks a full statement page, newest first, for an account with one thousandth of ten million
 /// transfers.
-fn page() {
+fn bench_statement_page() {
     let mut workload = Workload::new(2_000, Ids::Random);
     let directory = tempfile::tempdir().expect("failed to create a temporary directory");
     let disk = Arc::new(RealDisk::open(directory.path()).expect("a disk"));
@@ -291,7 +291,7 @@ fn main() {
         }
     }
     if is_requested("page") {
-        page();
+        bench_statement_page();
     }
     if is_requested("journal") {
         journal(10_000, Ids::Sequential, 153);

@@ -131,7 +131,7 @@ impl Runner<'_> {
 
     fn show_agreements(&mut self, name: &str, agreements: Option<&AccountRestrictions>, currency: Currency) {
         let Some(agreements) = agreements else {
-            self.output.push(output::line(name, "has no rule, and nothing of it is held"));
+            self.output.push(output::line(name, "has no rule and no holds"));
             return;
         };
         let plural = if agreements.payments == 1 { "payment" } else { "payments" };
@@ -165,7 +165,7 @@ impl Runner<'_> {
             return Ok(());
         }
         let from = self.names.account(args.required("the source account")?);
-        if !args.consume("->") {
+        if !args.consume_next_if("->") {
             return Err("-> is missing".to_owned());
         }
         let to = self.names.account(args.required("the destination account")?);

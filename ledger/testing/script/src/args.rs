@@ -53,7 +53,7 @@ impl<'a> ScriptArgs<'a> {
     }
 
     /// Consumes the next positional argument if it equals this value.
-    pub(crate) fn consume(&mut self, argument: &str) -> bool {
+    pub(crate) fn consume_next_if(&mut self, argument: &str) -> bool {
         let found = self.positional.get(self.next) == Some(&argument);
         self.next += usize::from(found);
         found

@@ -25,25 +25,28 @@ pub(crate) fn audit_ledgers(subject: &mut dyn Subject) -> Result<Vec<String>, St
     let mut lines = Vec::new();
     for (ledger, totals) in totals(&accounts, &transfers) {
         let currency = Currency::of(ledger.into());
-        let name = currency.name();
+        let currency_code = currency.name();
         let print = |sum: &BigUint| currency.print_sum(sum);
-        let posted = format!("{} = credits {}", print(&totals.debits_posted), print(&totals.credits_posted));
+        let posted_equation =
+            format!("{} = credits {}", print(&totals.debits_posted), print(&totals.credits_posted));
         let reserved = format!("{} = {}", print(&totals.debits_pending), print(&totals.credits_pending));
         if totals.debits_posted != totals.credits_posted {
-            return Err(format!("{name}: the ledger does not balance: expected debits {posted}"));
+            return Err(format!(
+                "{currency_code}: the ledger does not balance: expected debits {posted_equation}"
+            ));
         }
         if totals.debits_pending != totals.credits_pending {
-            return Err(format!("{name}: the reservations do not balance: expected {reserved}"));
+            return Err(format!("{currency_code}: the reservations do not balance: expected {reserved}"));
         }
         if totals.transferred != totals.debits_posted {
             let moved = print(&totals.transferred);
             return Err(format!(
-                "{name}: the transfers total {moved}, but the accounts have debits {posted}"
+                "{currency_code}: the transfers total {moved}, but the accounts have debits {posted_equation}"
             ));
         }
         let has_no_reservations = totals.debits_pending == BigUint::ZERO;
         let reserved = if has_no_reservations { String::new() } else { format!(", reserved {reserved}") };
-        lines.push(format!("audit: {name} debits {posted}{reserved}"));
+        lines.push(format!("audit: {currency_code} debits {posted_equation}{reserved}"));
     }
     if lines.is_empty() {
         lines.push("audit: nothing".to_owned());

@@ -68,12 +68,12 @@ impl Runner<'_> {
     fn deposit_action(&mut self, action: &str, name: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let account = self.names.account(name);
         let (op, success_text) = match action {
-            "open" => ("open_deposit", "earns"),
-            "close" => ("close_deposit", "earns no more"),
-            "value" => ("value_transfer", "counts from there"),
-            "sweep" => ("set_sweep", "is swept"),
-            "keep" => ("end_sweep", "is swept no more"),
-            "reactivate" => ("reactivate_deposit", "pays again"),
+            "open" => ("open_deposit", "opened"),
+            "close" => ("close_deposit", "closed"),
+            "value" => ("value_transfer", "value date set"),
+            "sweep" => ("set_sweep", "sweep set"),
+            "keep" => ("end_sweep", "sweep ended"),
+            "reactivate" => ("reactivate_deposit", "reactivated"),
             other => return Err(format!("`{other}` is not a deposit action")),
         };
         let mut fields = Map::new();
@@ -155,13 +155,13 @@ impl Runner<'_> {
             let sign = if minor < 0 { "-" } else { "" };
             format!("{sign}{}", currency.print(Amount::new(minor.unsigned_abs())))
         };
-        let next = view.next_posting_on.map_or_else(String::new, |on| format!(", posted next on {on}"));
+        let next = view.next_posting_on.map_or_else(String::new, |on| format!(", next posting on {on}"));
         let text = match (view.closed_on, view.dormant_since) {
-            (Some(on), _) => format!("earns no more since {on}, was paid {}", money(view.interest)),
+            (Some(on), _) => format!("closed on {on}, interest paid {}", money(view.interest)),
             (None, since) => {
                 let dormant = since.map_or_else(String::new, |on| format!(", dormant since {on}"));
                 format!(
-                    "earns on {}, earned since {}{next}{dormant}",
+                    "interest-bearing balance {}, accrued interest {}{next}{dormant}",
                     money(view.earning),
                     money(view.accrued)
                 )

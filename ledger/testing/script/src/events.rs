@@ -100,7 +100,7 @@ impl Runner<'_> {
         kind: TransferFlags,
     ) -> Result<(), String> {
         let debit = self.names.account(args.required("the payer")?);
-        if !args.consume("->") {
+        if !args.consume_next_if("->") {
             return Err("expected `->` between the payer and the payee".to_owned());
         }
         let credit = self.names.account(args.required("the payee")?);

@@ -191,7 +191,7 @@ impl Runner<'_> {
             self.run.loan_statuses.insert(chunk.outcome.status.name());
             let status = chunk.outcome.status;
             let text = if status == LoanStatus::Created {
-                format!("closed through {day}, {loans} changes of loans")
+                format!("closed through {day}, {loans} loan updates")
             } else {
                 status_text(status.name())
             };
@@ -264,7 +264,7 @@ impl Runner<'_> {
             let subsidised = if row.subsidised.is_zero() {
                 String::new()
             } else {
-                format!(", {} of it borne by others", money(row.subsidised))
+                format!(", subsidy {}", money(row.subsidised))
             };
             let due = format_components(&row.due, &money);
             let paid = money(row.paid.total());

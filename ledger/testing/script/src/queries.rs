@@ -103,7 +103,7 @@ impl Runner<'_> {
     /// `query accounts|transfers [currency=] [code=] [user_data_*=] [from=] [to=] [limit=] [reversed]`
     fn query(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let kind = args.required("`accounts` or `transfers`")?;
-        let reversed = args.consume("reversed");
+        let reversed = args.consume_next_if("reversed");
         let (timestamp_min, timestamp_max) = self.parse_time_range(args)?;
         let ledger = args.option("currency").map(Currency::named).transpose()?;
         let filter = QueryFilter {
@@ -139,9 +139,9 @@ impl Runner<'_> {
     }
 
     fn account_filter(&mut self, name: &str, args: &mut ScriptArgs<'_>) -> Result<AccountFilter, String> {
-        let debits_only = args.consume("debits");
-        let credits_only = args.consume("credits");
-        let reversed = args.consume("reversed");
+        let debits_only = args.consume_next_if("debits");
+        let credits_only = args.consume_next_if("credits");
+        let reversed = args.consume_next_if("reversed");
         let (timestamp_min, timestamp_max) = self.parse_time_range(args)?;
         Ok(AccountFilter {
             account_id: self.names.account(name),

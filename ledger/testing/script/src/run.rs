@@ -123,16 +123,16 @@ impl Runner<'_> {
             "limit" => self.limit_line(&mut args)?,
             "pay" => self.pay_or_pend_line(&mut args, TransferFlags::NONE)?,
             "pend" => self.pay_or_pend_line(&mut args, TransferFlags::PENDING)?,
-            "post" if args.consume("chain") => {
+            "post" if args.consume_next_if("chain") => {
                 self.end_chain(&mut args, TransferFlags::POST_PENDING_TRANSFER)?;
             }
-            "void" if args.consume("chain") => {
+            "void" if args.consume_next_if("chain") => {
                 self.end_chain(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?;
             }
             "post" => self.post_or_void_line(&mut args, TransferFlags::POST_PENDING_TRANSFER)?,
             "void" => self.post_or_void_line(&mut args, TransferFlags::VOID_PENDING_TRANSFER)?,
             "batch" => self.begin(None)?,
-            "chain" if args.consume("open") => self.begin(Some(ChainTermination::Dangling))?,
+            "chain" if args.consume_next_if("open") => self.begin(Some(ChainTermination::Dangling))?,
             "chain" => self.begin(Some(ChainTermination::End))?,
             "end" => self.end()?,
             "account" => {

@@ -19,7 +19,7 @@ impl Runner<'_> {
     pub(crate) fn standing_order(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let name = args.required("the order's name")?;
         let payer = args.required("the payer")?;
-        if !args.consume("->") {
+        if !args.consume_next_if("->") {
             return Err("-> is missing".to_owned());
         }
         let (payee, amount) = (args.required("the payee")?, args.required("the amount")?);

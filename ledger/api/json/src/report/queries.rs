@@ -19,7 +19,7 @@ use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse, PreviewRequest
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
 use crate::receivables::ReceivableResponse;
-use crate::reply::{Document, to_json};
+use crate::reply::{RawJson, to_json};
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::responses::HasSchema;
 use crate::{FieldError, Path, id, object, parse, required, text};
@@ -217,17 +217,17 @@ macro_rules! reports {
             ///
             /// # Errors
             /// Returns an error if a shard's result cannot be parsed.
-            pub fn join(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<Document>>> {
+            pub fn join(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<RawJson>>> {
                 let joined = match self {
                     $(Self::$name { .. } => ($join.join)(parts),)*
                 };
-                Ok(joined?.into_iter().map(|found| found.map(Document)).collect())
+                Ok(joined?.into_iter().map(|found| found.map(RawJson)).collect())
             }
         }
 
         impl ReportResults {
             /// Serializes each result as JSON.
-            pub fn documents(&self) -> Vec<Option<Document>> {
+            pub fn documents(&self) -> Vec<Option<RawJson>> {
                 match self {
                     $(Self::$name(found) => found.iter().map(|found| found.as_ref().map(document)).collect(),)*
                 }
@@ -387,8 +387,8 @@ impl Report {
     }
 }
 
-fn document(value: &impl Serialize) -> Document {
-    Document(to_json(value))
+fn document(value: &impl Serialize) -> RawJson {
+    RawJson(to_json(value))
 }
 
 fn parse_results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Result<Vec<Option<T>>> {
@@ -630,7 +630,7 @@ mod tests {
             found(&format!(r#"{{"product_id":"{id}","version":{version},"ledger":156,"terms":{{}}}}"#))
         };
         let parts = vec![vec![product(10, 1), product(9, 1)], vec![product(10, 2), product(9, 1)]];
-        let newest = [product(9, 1), product(10, 2)].map(|found| found.map(Document)).to_vec();
+        let newest = [product(9, 1), product(10, 2)].map(|found| found.map(RawJson)).to_vec();
         assert_eq!(Report::DepositProducts(()).join(parts).unwrap(), newest);
         assert_eq!(
             Report::AccountReceivables(AccountId::new(5)).home(),

@@ -223,7 +223,7 @@ impl DecisionRecorder<'_> {
     fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, OrderError> {
         let reply = self.connection.execute(Body::Agreements(command.encode()))?;
         let Reply::Agreements(outcomes) = reply else {
-            return Err(OrderError::InvalidResponse("it belongs to a different command".to_owned()));
+            return Err(OrderError::InvalidResponse("its type does not match the command".to_owned()));
         };
         let status = outcomes.first().map(|outcome| outcome.status);
         status.ok_or_else(|| OrderError::InvalidResponse("it has no status".to_owned()))

@@ -167,7 +167,7 @@ impl Receivables {
         all.into_iter()
     }
 
-    pub(crate) fn open(&mut self, claim: Claim) -> u32 {
+    pub(crate) fn insert_receivable(&mut self, claim: Claim) -> u32 {
         let index = to_u32(self.claims.push(claim));
         self.index_claim(index);
         index
@@ -562,7 +562,7 @@ mod tests {
         let holders = [1, 2, 3, 4, 5].map(AccountId::new);
         let mut receivables = Receivables::default();
         for id in 1..=3 {
-            let index = receivables.open(Claim {
+            let index = receivables.insert_receivable(Claim {
                 id,
                 amount: 1_000,
                 outstanding: 1_000,

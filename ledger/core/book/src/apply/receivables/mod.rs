@@ -164,7 +164,7 @@ impl Book {
             product: request.late.product_id,
             ..Claim::default()
         };
-        let claim_index = self.receivables.open(claim.with_held(held));
+        let claim_index = self.receivables.insert_receivable(claim.with_held(held));
         self.receivables.record_assignment(Assignment {
             id,
             from: debtor,
