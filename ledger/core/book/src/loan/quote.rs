@@ -73,13 +73,19 @@ impl Loans {
 
     /// Adds the changes of rate that the day-ends before a date will make.
     fn add_repricings(&self, loan: &mut Loan, before: Day) {
-        // Each change is dated later than the previous one, so the loop ends.
-        while let Some(due) = self.rate_path(loan).next_due(&loan.events).filter(|due| *due < before) {
-            let mut attempts = self.repricing_attempts(loan, due, due.max(self.today())).into_iter();
+        // Each day-end makes at most one change.
+        let mut closing = self.today();
+        while let Some(due) = self.rate_path(loan).next_due(&loan.events) {
+            closing = closing.max(due);
+            if closing >= before {
+                return;
+            }
+            let mut attempts = self.repricing_attempts(loan, due, closing).into_iter();
             let Some(repriced) = attempts.find_map(|(on, rate)| self.with_rate(loan, on, rate)) else {
                 return;
             };
             *loan = repriced;
+            closing = closing.plus_days(1).unwrap_or(before);
         }
     }
 
