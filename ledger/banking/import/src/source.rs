@@ -202,7 +202,7 @@ impl<'m> SourceFile<'m> {
             match self.table.next_row() {
                 Ok(Some(row)) => {
                     for column in &columns {
-                        seen.record_debit_sign(row.cell(*column));
+                        seen.observe(row.cell(*column));
                     }
                 }
                 // This error is reported in the main pass.

@@ -109,7 +109,7 @@ fn load_deposit_history(
     }
     let today = books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
     let (opened_on, closed_on) =
-        (parse_day(&view.opened_on)?, view.closed_on.as_deref().map(day).transpose()?);
+        (parse_day(&view.opened_on)?, view.closed_on.as_deref().map(parse_day).transpose()?);
     let mut deposit = Deposit {
         opened_on,
         through: closed_on.or(today).unwrap_or(opened_on),

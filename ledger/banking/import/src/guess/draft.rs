@@ -101,7 +101,7 @@ impl MappingDraft {
         let mut seen = SeparatorDetector::default();
         let amount_columns = amount.columns();
         for cell in rows.iter().flat_map(|row| amount_columns.iter().map(|column| &row[*column])) {
-            seen.record_debit_sign(cell);
+            seen.observe(cell);
         }
         let signs = seen.separators().unwrap_or_default();
         let stem =

@@ -178,11 +178,11 @@ fn restrict_to_few_kinds(steps: &mut [Step], rng: &mut Rng) {
     let all = [&KINDS[1..CONTINUING_KINDS], &others, &[ChargeLater, WaiveFee]].concat();
     let kinds = [(); 4].map(|()| rng.choose(&all));
     for step in steps {
-        step.kind = match step.kind {
-            Kind::Wait(_) if rng.one_in(2) => Kind::WaitUntilDue,
-            Kind::Wait(_) | Kind::WaitUntilDue => step.kind,
-            _ => rng.choose(&kinds),
-        };
+        if let Kind::Wait(_) = step.kind {
+            step.kind = if rng.one_in(2) { Kind::WaitUntilDue } else { step.kind };
+        } else if step.kind != Kind::WaitUntilDue {
+            step.kind = rng.choose(&kinds);
+        }
     }
 }
 
