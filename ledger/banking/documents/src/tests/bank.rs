@@ -1,6 +1,6 @@
 //! Runs generated loan events on an embedded ledger, and records the money that they move from its journal.
 
-use super::scenario::{Operation, Scenario, Setup};
+use super::scenario::{Operation, LoanHarness, Setup};
 use super::steps::{Kind, Step};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;
@@ -34,7 +34,7 @@ pub(super) struct Movement {
 pub(super) struct TestBank {
     pub(super) ledger: Ledger,
     /// The product, date and event count from which events are generated. They run on `ledger`, not on its own book.
-    scenario: Scenario,
+    scenario: LoanHarness,
     /// The balance that the borrower keeps between events.
     kept: i128,
     journal_end: Timestamp,
@@ -50,7 +50,7 @@ impl TestBank {
     pub(super) fn disburse(setup: &Setup, kept: i128) -> Self {
         let mut bank = Self {
             ledger: Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)),
-            scenario: Scenario::new(setup, Behaviour::NEWEST),
+            scenario: LoanHarness::new(setup, Behaviour::NEWEST),
             kept,
             journal_end: Timestamp::ZERO,
             movements: Vec::new(),
