@@ -1,6 +1,6 @@
 //! Runs generated loan events on an embedded ledger, and records the money that they move from its journal.
 
-use super::scenario::{Operation, LoanHarness, Setup};
+use super::scenario::{LoanHarness, Operation, Setup};
 use super::steps::{Kind, Step};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;

@@ -29,13 +29,19 @@ impl Default for ExactInterest {
 
 impl From<BigRational> for ExactInterest {
     fn from(value: BigRational) -> Self {
-        Self { overflow: (!value.is_zero()).then_some(value), ..Self::default() }
+        match value.numer().to_u128().zip(value.denom().to_u128()) {
+            Some((numerator, denominator)) => Self { numerator, denominator, overflow: None },
+            None => Self { overflow: Some(value), ..Self::default() },
+        }
     }
 }
 
 impl From<Money> for ExactInterest {
     fn from(money: Money) -> Self {
-        if money.is_zero() { Self::default() } else { Self::from(exact(money)) }
+        match u128::try_from(money.get()) {
+            Ok(numerator) => Self { numerator, ..Self::default() },
+            Err(_) => Self::from(exact(money)),
+        }
     }
 }
 

@@ -450,14 +450,15 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     /// Returns the day up to which the actual balance affects the schedule. A charge-off freezes the
-    /// schedule. If the day of the last repayment of principal accrues, that day is included, because its interest is
-    /// certain and already payable.
+    /// schedule. If the day of a repayment of principal accrues, and is the last day of the loan or of a period, that
+    /// day is included, because the interest up to its end is certain and already payable.
     pub(super) fn repricing_cutoff(&self, day: Day) -> Day {
         let latest = self.movements.iter().map(|(day, _)| *day).fold(day, Day::max);
-        let is_repaid = latest > day
+        let ends_period = |row: &Row| row.kind == RowKind::Instalment && row.due_on == latest;
+        let is_last_day = latest > day
             && self.event_behaviour.keeps_settlement_final()
-            && self.outstanding().principal.is_zero();
-        let day = if is_repaid { latest } else { day };
+            && (self.outstanding().principal.is_zero() || self.rows.iter().any(ends_period));
+        let day = if is_last_day { latest } else { day };
         self.charged_off.map_or(day, |charged_off| charged_off.on.min(day))
     }
 

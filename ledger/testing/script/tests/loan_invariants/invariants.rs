@@ -90,7 +90,13 @@ impl Transition<'_> {
             // Principal that was paid in advance still accrues if interest follows the schedule.
             let future = view.rows.iter().filter(|row| row.due_on > view.as_of);
             let scheduled = view.outstanding.principal + future.map(|row| row.paid.principal).sum();
-            interest(view, if self.is_flat() { view.drawn } else { scheduled }, 2 * periods)
+            let bound = interest(view, if self.is_flat() { view.drawn } else { scheduled }, 2 * periods);
+            // Holidays can shorten the period that bills the deferred interest to a few days.
+            let billing =
+                view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
+            let per_day =
+                |row: &Row| row.due.interest.get() / i128::from(row.from.days_until(row.due_on).max(1));
+            bound.max(billing.filter(|_| periods > 1).map_or(0, per_day))
         };
         if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
     }

@@ -4,7 +4,8 @@
 //! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
 //! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules,
 //! seeds from 2,000,000 also long deferrals and weekly loans, and seeds from 3,000,000 also grace periods,
-//! instalment fees, late fees and more events on due dates. Seeds from 10,000,000 draw their events from four kinds.
+//! instalment fees, late fees and more events on due dates. Seeds from 10,000,000 draw their events from four kinds,
+//! and seeds from 20,000,000 use products that combine many rare rules.
 //! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod advance;
@@ -256,7 +257,7 @@ fn invariants_hold_for_regression_seeds() {
         3_245_119, 3_249_782, 3_252_745, 3_258_107, 3_259_797, 3_260_957, 3_282_356, 3_291_153, 3_305_096,
         3_309_211, 3_309_719, 3_316_359, 3_316_884, 3_525_204, 3_525_527, 3_526_401, 3_528_213, 3_617_215,
         3_718_880, 3_801_003, 3_821_832, 3_959_741, 4_026_989, 4_118_013, 4_120_063, 4_138_953, 4_204_443,
-        4_328_024, 4_330_390, 4_515_013, 4_540_064, 4_612_842,
+        4_328_024, 4_330_390, 4_515_013, 4_540_064, 4_612_842, 5_014_265, 20_012_592,
     ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
     }

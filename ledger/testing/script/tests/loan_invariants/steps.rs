@@ -118,8 +118,34 @@ const FIRST_GRACE_SEED: u64 = 3_000_000;
 /// The first seed whose events are of only a few kinds.
 const FIRST_SWARM_SEED: u64 = 10_000_000;
 
+/// The first seed whose product combines many rare rules.
+const FIRST_RARE_RULES_SEED: u64 = 20_000_000;
+
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
+    if seed < FIRST_RARE_RULES_SEED {
+        return generate_sequence(seed);
+    }
+    // Most defects need several rare rules at once, so this takes the candidate that has the most. Candidates keep the
+    // seed's remainder by 3, which decides the behaviour version, and half of them are swarm seeds.
+    let rng = &mut Rng(seed);
+    let first = if rng.one_in(2) { FIRST_GRACE_SEED } else { FIRST_SWARM_SEED.next_multiple_of(3) };
+    let candidates = (0..24).map(|_| generate_sequence(first + rng.next() % 2_000_000 * 3 + seed % 3));
+    let (setup, _) = candidates.max_by_key(|(setup, _)| count_rare_rules(setup)).unwrap();
+    (setup, generate_sequence(first + rng.next() % 2_000_000 * 3).1)
+}
+
+fn count_rare_rules(setup: &Setup) -> usize {
+    let is_rare = |(key, value): &&(&str, String)| {
+        key.starts_with("grace.")
+            || matches!(*key, "period.unit" | "fees.late.after_days" | "floating.from")
+            || matches!(value.as_str(), "balance" | "flat" | "last_instalments" | "spread")
+            || (*key == "settlement_day_bears_interest" && value == "yes")
+    };
+    setup.overrides.iter().filter(is_rare).count()
+}
+
+fn generate_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let rng = &mut Rng(seed);
     let mut setup = random_setup(rng);
     let mut steps: Vec<Step> = (0..10).map(|_| Step::random(rng)).collect();
