@@ -205,7 +205,8 @@ impl LoanLifecycle<'_> {
         let rounding = &self.contract.terms.rounding;
         let keeps_waived = self.event_behaviour.keeps_waived_instalment_fees();
         let keeps_settled = self.event_behaviour.keeps_settlement_final();
-        let is_repaid = self.outstanding().principal.is_zero();
+        // Overdue or charged-back principal is not part of any future instalment.
+        let is_repaid = self.principal_in_advance(on).is_zero();
         for row in &mut self.rows {
             if keeps_settled && (is_repaid || (row.paid.principal.is_positive() && row.is_settled())) {
                 continue;

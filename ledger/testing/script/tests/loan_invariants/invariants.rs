@@ -325,7 +325,9 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let released = (suspense(after) - suspense(before)).get();
     // A rescheduling can allocate more of an advance payment to interest or penalties, which are then paid.
     let paid = after.view.paid - before.view.paid;
-    let newly_paid = (paid.interest.or_zero() + paid.penalties.or_zero()).get();
+    // The money can come from the interest of future instalments, which leaves the total unchanged.
+    let billed_paid = billed_interest_paid(&after.view) - billed_interest_paid(&before.view);
+    let newly_paid = (paid.interest.max(billed_paid).or_zero() + paid.penalties.or_zero()).get();
     // An instalment that is moved to today bills its subsidy, which the borrower does not owe.
     let is_moved_to_today =
         step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);
@@ -335,12 +337,7 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     if step.is_any_op_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
         // Only billed interest is in suspense. A settlement pays it partly with the interest that it refunds
         // on future instalments, so the total paid is no measure of it.
-        let paid_on = |view: &LoanView| -> Money {
-            let billed =
-                view.rows.iter().filter(|row| row.due_on <= view.as_of || row.kind == RowKind::Arrears);
-            billed.map(|row| row.paid.interest).sum::<Money>() + view.paid.penalties
-        };
-        let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
+        let paid = (billed_paid + paid.penalties).get();
         require!(released <= paid + ROUNDING_TOLERANCE, "{released} left suspense, but {paid} was paid");
     } else if step.is_any_op_today(&[
         "reschedule",
@@ -365,6 +362,12 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
         require!(is_exempt || gain <= allowed, "income rose by {gain} without a payment");
     }
     Ok(())
+}
+
+/// Returns the interest that was paid on due instalments and on rescheduled arrears.
+fn billed_interest_paid(view: &LoanView) -> Money {
+    let billed = view.rows.iter().filter(|row| row.due_on <= view.as_of || row.kind == RowKind::Arrears);
+    billed.map(|row| row.paid.interest).sum()
 }
 
 fn only_repayment_cures(step: &Transition<'_>) -> Check {
