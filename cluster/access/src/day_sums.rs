@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 pub enum SumKind {
     /// Payments, repayments, opening balances.
     Paid,
-    /// Loans and other lending operations.
+    /// The daily total of loans and other lending operations.
     Lent,
     /// Reservations. They also count as paid. This total is the part that the user can still post without it
     /// counting again.

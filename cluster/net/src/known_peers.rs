@@ -1,4 +1,4 @@
-//! Verifies that a caller presenting a node id really is that node.
+//! Detects a wiped, copied or replaced node that reuses a node id.
 //!
 //! An id alone is not enough: a node may return after losing its disk and the votes recorded on it, a copied
 //! data directory may run twice, or a replaced node may be restarted. Each of these could vote a second time.

@@ -122,7 +122,7 @@ fn transfer_parts(kind: &'static str, record: &Transfer) -> EventParts {
 }
 
 impl EventWriter {
-    /// Creates a writer for a target with the given filter.
+    /// Creates an encoder that converts changes into the events that match a target's filter.
     pub(crate) fn new(source: &str, event_filter: EventFilter) -> Self {
         let accounts = event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
         Self { source: source.to_owned(), is_per_shard: false, event_filter, accounts }

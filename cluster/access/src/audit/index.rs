@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: &[u8; 8] = b"FENAUDX1";
 const HEADER_BYTES: u64 = 16;
-/// The number of entries between two fences.
+/// The number of entries in a block. The sparse index stores one key for each block.
 const BLOCK_ENTRIES: usize = 1_024;
 const ENTRY_BYTES: usize = 8;
 

@@ -491,8 +491,8 @@ pub(super) fn open_machine(group: u32, shard_dir: &ShardDir) -> io::Result<Shard
     ShardMachine::open(group, Release::CURRENT.behaviour, executor, shard_dir.clone(), &DiskSpace::default())
 }
 
-/// Has `apply` advance the ledger in a directory, skipping the listed commands, and checkpoints the result there under a
-/// new mark. If a command fails, `apply` is called again from the start.
+/// Replays commands on the ledger in a directory by calling `apply`, skipping the listed ones, and writes a checkpoint
+/// with a new log position. If a command fails, `apply` is called again from the start.
 pub(super) fn replay(
     group: u32,
     shard_dir: &ShardDir,

@@ -85,8 +85,8 @@ impl Counting {
         if self == Self::Days(DayCount::ActualActual) { i64::from(from.days_until(to)) } else { ticks }
     }
 
-    /// Returns the ticks from `from` to `to`, within a period ending on `end`, for a deposit opened on
-    /// `opened_on`.
+    /// Returns the numerator of the year fraction from `from` to `to`, within a period ending on `end`, for a
+    /// deposit opened on `opened_on`.
     pub(crate) fn ticks(self, from: Day, to: Day, end: Day, opened_on: Day) -> i64 {
         match self {
             Self::Days(DayCount::Actual365 | DayCount::Actual360 | DayCount::Actual364) => {

@@ -67,7 +67,7 @@ fn decode(record: &Transfer) -> Option<CardStep> {
 /// A step and the state that it led to.
 pub(super) type StepAndState = (CardStep, CardTransaction);
 
-/// The steps of one transaction that have been read or written so far.
+/// The events of one card transaction that have been read from or written to the ledger so far.
 pub(super) struct TransactionHistory<'a> {
     ledger: &'a dyn RecordLedger,
     card: Card,

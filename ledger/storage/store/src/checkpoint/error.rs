@@ -25,7 +25,7 @@ pub enum CheckpointError {
     CorruptPage {
         /// The table number.
         table: u16,
-        /// The page number within the table.
+        /// The number of the page within its checkpoint table.
         page: u32,
         /// The file name.
         file: String,
@@ -92,7 +92,7 @@ pub enum CheckpointError {
     Rejected {
         /// The table number.
         table: u16,
-        /// The page number within the table.
+        /// The number of the page within its checkpoint table.
         page: u32,
         /// The reason for the rejection.
         reason: String,
