@@ -325,9 +325,9 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let released = (suspense(after) - suspense(before)).get();
     // A rescheduling can allocate more of an advance payment to interest or penalties, which are then paid.
     let paid = after.view.paid - before.view.paid;
-    // The money can come from the interest of future instalments, which leaves the total unchanged.
-    let billed_paid = billed_interest_paid(&after.view) - billed_interest_paid(&before.view);
-    let newly_paid = (paid.interest.max(billed_paid).or_zero() + paid.penalties.or_zero()).get();
+    // Money that moves from the interest of future instalments to that of arrears leaves the total unchanged.
+    let arrears_paid = arrears_interest_paid(&after.view) - arrears_interest_paid(&before.view);
+    let newly_paid = (paid.interest.max(arrears_paid).or_zero() + paid.penalties.or_zero()).get();
     // An instalment that is moved to today bills its subsidy, which the borrower does not owe.
     let is_moved_to_today =
         step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);
@@ -337,7 +337,12 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     if step.is_any_op_today(&["repay", "prepay"]) && before.view.given_up.is_none() {
         // Only billed interest is in suspense. A settlement pays it partly with the interest that it refunds
         // on future instalments, so the total paid is no measure of it.
-        let paid = (billed_paid + paid.penalties).get();
+        let paid_on = |view: &LoanView| -> Money {
+            let billed =
+                view.rows.iter().filter(|row| row.due_on <= view.as_of || row.kind == RowKind::Arrears);
+            billed.map(|row| row.paid.interest).sum::<Money>() + view.paid.penalties
+        };
+        let paid = (paid_on(&after.view) - paid_on(&before.view)).get();
         require!(released <= paid + ROUNDING_TOLERANCE, "{released} left suspense, but {paid} was paid");
     } else if step.is_any_op_today(&[
         "reschedule",
@@ -364,10 +369,9 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
-/// Returns the interest that was paid on due instalments and on rescheduled arrears.
-fn billed_interest_paid(view: &LoanView) -> Money {
-    let billed = view.rows.iter().filter(|row| row.due_on <= view.as_of || row.kind == RowKind::Arrears);
-    billed.map(|row| row.paid.interest).sum()
+/// Returns the interest that was paid on rescheduled arrears.
+fn arrears_interest_paid(view: &LoanView) -> Money {
+    view.rows.iter().filter(|row| row.kind == RowKind::Arrears).map(|row| row.paid.interest).sum()
 }
 
 fn only_repayment_cures(step: &Transition<'_>) -> Check {
