@@ -134,6 +134,8 @@ rules! {
     keeps_settlement_final since SIXTH;
     /// The subsidy for the days before an early settlement stays accrued until it is billed.
     accrues_subsidy_after_settlement since SIXTH;
+    /// A balance that accrues from the day after an event does not reduce the interest accrued on the day of the event.
+    accrues_nothing_before_period_starts since SIXTH;
     /// A rescheduling to the current rate, term or due date changes nothing.
     ignores_unchanged_terms since SIXTH;
     /// Suspended interest and penalties become income only when they are paid or the loan is sold.

@@ -106,14 +106,17 @@ impl LoanLifecycle<'_> {
         self.pay(rest, on, InAdvance::NextInstalments, effect)
     }
 
-    /// Applies interest that was paid for future days to the principal, because those days will never be
-    /// billed.
+    /// Applies interest that was paid for future days to the principal, and then to the other amounts due, because
+    /// those days will never be billed.
     pub(super) fn apply_unearned_interest(&mut self, on: Day) {
         if !self.event_behaviour.writes_off_amount_owed() || self.contract.interest_on != InterestOn::Schedule
         {
             return;
         }
-        let mut unallocated = self.outstanding().principal;
+        let due = self.rows.iter().filter(|row| row.due_on <= on);
+        let due_keys: Vec<u32> = due.clone().map(|row| row.key).collect();
+        let charges: Money = due.map(|row| row.outstanding().total() - row.outstanding().principal).sum();
+        let mut unallocated = self.outstanding().principal + charges;
         let mut rest = Money::ZERO;
         for (key, unearned) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
@@ -127,6 +130,11 @@ impl LoanLifecycle<'_> {
         let keys: Vec<u32> = self.rows.iter().rev().map(|row| row.key).collect();
         for key in keys {
             rest -= self.pay_row(key, Component::Principal, rest, on);
+        }
+        for component in [Component::Interest, Component::Fee, Component::Penalty] {
+            for key in &due_keys {
+                rest -= self.pay_row(*key, component, rest, on);
+            }
         }
         self.subsidise();
     }

@@ -174,6 +174,8 @@ pub struct LoanLifecycle<'a> {
     pub(super) fixed_subsidies: BTreeMap<u32, Money>,
     /// Whether the subsidy follows the rate of each day instead of the latest rate.
     pub(super) subsidises_by_day: bool,
+    /// The days whose interest was fixed before the rate changed on the same day, with the rate that they bear.
+    pub(super) rates_of_fixed_days: BTreeMap<Day, Rate>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
     pub(super) interest_marks: BTreeMap<u32, u32>,
     /// The same for a row's penalties.
@@ -262,6 +264,7 @@ impl<'a> LoanLifecycle<'a> {
             changed_periods: Vec::new(),
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
+            rates_of_fixed_days: BTreeMap::new(),
             interest_marks: BTreeMap::new(),
             penalty_marks: BTreeMap::new(),
             waived_penalties: Vec::new(),

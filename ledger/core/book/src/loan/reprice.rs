@@ -39,7 +39,10 @@ impl LoanLifecycle<'_> {
         }
         let before = if starts_schedule { Vec::new() } else { self.plan()? };
         self.draws.push(Draw { on, amount: to_terms(amount) });
-        let after = self.plan()?;
+        let mut after = self.plan()?;
+        if !starts_schedule {
+            self.prorate_flat_interest_of_draw(to_terms(amount), on, &mut after)?;
+        }
         let is_instalment = |row: &&Instalment| row.kind == fen_terms::RowKind::Instalment;
         let old: Vec<&Instalment> = before.iter().filter(is_instalment).collect();
         let spreads_over_past = !starts_schedule && self.terms.later_draws == LaterDraws::WholeTerm;

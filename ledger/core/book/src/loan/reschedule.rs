@@ -6,14 +6,15 @@
 
 use super::accrual;
 use super::contract::{InterestOn, Prepayment};
-use super::conversion::from_terms;
+use super::conversion::{from_terms, to_terms};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::reprice::level_of;
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use fen_terms::{
-    Accrual, Amortisation, Day, FlatBase, InterestMethod, Percent, Period, Rate, Terms, Timing, spans,
+    Accrual, Amortisation, Day, FlatBase, Instalment, InterestMethod, Percent, Period, Rate, Terms, Timing,
+    spans,
 };
 use num_rational::BigRational;
 
@@ -259,6 +260,7 @@ impl LoanLifecycle<'_> {
         }
         self.fix_billed_subsidies(on);
         self.keep_interest_of_repaid_balance(on);
+        self.keep_subsidy_rate_of_fixed_day(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
@@ -306,6 +308,36 @@ impl LoanLifecycle<'_> {
             (row.due.interest, row.interest_planned, row.planned_from) = (interest, interest, row.from);
             row.level = level_of(row, matches!(row.level, Level::Total(_)));
         }
+    }
+
+    /// Corrects the flat interest that a plan charges on a further draw. The plan charges every listed period in full,
+    /// but a rescheduling can have made a period shorter or longer.
+    pub(super) fn prorate_flat_interest_of_draw(
+        &self,
+        drawn: fen_terms::Money,
+        on: Day,
+        plan: &mut [Instalment],
+    ) -> Result<(), LoanStatus> {
+        let is_flat =
+            self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet;
+        if !is_flat || self.changed_periods.is_empty() {
+            return Ok(());
+        }
+        let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
+        let listed = spans(&terms).map_err(LoanStatus::Terms)?.into_iter().enumerate();
+        let accruing = listed.skip(usize::from(terms.grace.interest_free)).filter(|(_, span)| span.due > on);
+        let base = super::rational::exact(from_terms(self.flat_base(drawn)));
+        for (ordinal, span) in accruing {
+            let [planned, charged] = [span, self.charged_period(span)].map(|span| {
+                let factor = accrual::factor(self.contract, terms.rate, &span, span.from.max(on), span.due);
+                accrual::round(self.contract, &(&base * factor))
+            });
+            let mut instalments = plan.iter_mut().filter(|row| row.kind == fen_terms::RowKind::Instalment);
+            if let Some(billing) = instalments.nth(ordinal.max(usize::from(terms.grace.interest))) {
+                billing.interest = to_terms((from_terms(billing.interest) + charged - planned).or_zero());
+            }
+        }
+        Ok(())
     }
 
     /// Returns the base on which flat interest is calculated for a draw.

@@ -28,10 +28,12 @@ use super::position::classify;
 use super::product::{Funder, Product};
 use super::row::{Row, RowKind};
 use super::share::bank_share;
+use crate::Behaviour;
 use fen_terms::{Accruing, Day, RoundingMode, TickRate};
 use num_bigint::BigInt;
 use num_rational::BigRational;
 use num_traits::Zero;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// A balance that accrues interest from a given day.
@@ -78,6 +80,22 @@ impl Unbilled {
 
     fn all(&self) -> impl Iterator<Item = &AccruingBalance> {
         self.balance.iter().chain(&self.additional)
+    }
+
+    /// Returns the accrual without the balances that start after a day, if they would count as negative interest on it.
+    /// They result from an event whose own day bears interest. If they reduce the principal, they stay, and stand for
+    /// that day's interest on the repaid amount.
+    pub(crate) fn started_by(&self, day: Day, behaviour: Behaviour) -> Cow<'_, Self> {
+        let starts_later: Money =
+            self.all().filter(|balance| balance.from > day).map(|balance| balance.sum).sum();
+        if !starts_later.is_positive() || !behaviour.accrues_nothing_before_period_starts() {
+            return Cow::Borrowed(self);
+        }
+        let mut started = Self { recognised_early: self.recognised_early, ..Self::default() };
+        for balance in self.all().filter(|balance| balance.from <= day) {
+            started.push(*balance);
+        }
+        Cow::Owned(started)
     }
 
     /// Returns whether nothing had accrued or been recognised in advance at the start of a day.
@@ -223,7 +241,8 @@ impl LoanLifecycle<'_> {
     /// the fen.
     pub(super) fn accrued_by(&self, day: Day) -> Money {
         let mut accruals = Accruals::default();
-        accruals.replace(&Unbilled::default(), &self.gross_unbilled(day));
+        accruals
+            .replace(&Unbilled::default(), &self.gross_unbilled(day).started_by(day, self.event_behaviour));
         accruals.as_of(day)
     }
 

@@ -47,13 +47,15 @@ macro_rules! require {
 pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
-pub(crate) const INVARIANTS: [Invariant; 10] = [
+pub(crate) const INVARIANTS: [Invariant; 12] = [
     ("L1", views_agree_with_ledger),
     ("L1", settled_loan_stays_settled),
     ("L2", past_is_fixed),
     ("L3", past_days_are_charged_once),
     ("L3", future_days_are_charged_once),
+    ("L3", flat_draw_pays_for_its_days),
     ("L4", no_income_without_cause),
+    ("L4", interest_income_is_not_negative),
     ("L5", only_repayment_cures),
     ("L6", terms_stay_within_product),
     ("L6", maturity_stays_within_product),
@@ -251,7 +253,10 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
             free_until(step.after).map_or(days, |end| end.days_until(after.as_of).clamp(0, days));
         let cost_min = at_both_rates(in_time, charged_days).min().unwrap() * borrower_percent / 100;
         let tolerance = ROUNDING_TOLERANCE * i128::from(days) + step.settlement_day_interest();
-        let is_within = (cost_min - tolerance..=cost_max + tolerance).contains(&cost);
+        // The penalty of each overdue row is rounded separately.
+        let overdue = after.rows.iter().filter(|row| row.due_on < after.as_of && !row.is_settled());
+        let penalty_rounding: i128 = overdue.map(|_| 1).sum();
+        let is_within = (cost_min - tolerance..=cost_max + tolerance.max(penalty_rounding)).contains(&cost);
         require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
     }
     Ok(())
@@ -317,6 +322,22 @@ fn proration_max(state: &Observation) -> i128 {
     percents.map(|percent| interest_at(Rate { percent, ..view.rate }, view.drawn, 5)).max().unwrap()
 }
 
+/// A further draw on a flat loan adds about the interest of the days until the last due date.
+fn flat_draw_pays_for_its_days(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    let is_current = step.after.loan.contract.behaviour >= fen_book::Behaviour::SIXTH;
+    if !step.is_flat() || !is_current || step.was_settled || !step.is_any_op_today(&["disburse"]) {
+        return Ok(());
+    }
+    let total = |view: &LoanView| view.rows.iter().map(|row| row.due.interest).sum::<Money>().get();
+    let days = after.rows.iter().map(|row| after.as_of.days_until(row.due_on)).max().unwrap_or(0);
+    // Months differ in length, and holidays move a due date without changing the interest of its period.
+    let added_max = interest(after, after.drawn - before.drawn, days + days / 30 + 12);
+    let added = total(after) - total(before);
+    require!(added <= added_max, "the draw added {added} of interest for {days} days");
+    Ok(())
+}
+
 fn no_income_without_cause(step: &Transition<'_>) -> Check {
     let (before, after) = (step.before, step.after);
     // Unearned fees are in suspense too, and have their own check.
@@ -366,6 +387,13 @@ fn no_income_without_cause(step: &Transition<'_>) -> Check {
             step.is_flat() && step.is_any_op_today(&["reschedule"]) && !before.view.standing.is_non_accrual;
         require!(is_exempt || gain <= allowed, "income rose by {gain} without a payment");
     }
+    Ok(())
+}
+
+/// Whatever happens to a loan, its total interest income is at least zero.
+fn interest_income_is_not_negative(step: &Transition<'_>) -> Check {
+    let income = -step.after.ledger[Role::InterestIncome].get();
+    require!(income >= -ROUNDING_TOLERANCE, "the total interest income is {income}");
     Ok(())
 }
 

@@ -53,16 +53,17 @@ impl CompactState {
             event_behaviour: _,
             // Set only if interest follows the balance, which the compact state does not support.
             billed_before: _,
-            // The next three are set only by events that also change the terms or the rates.
+            // The next four are set only by events that also change the terms or the rates.
             changed_periods: _,
             fixed_subsidies: _,
             subsidises_by_day: _,
+            rates_of_fixed_days: _,
             interest_marks: _,
             penalty_marks: _,
             waived_penalties: _,
             owed_at_write_off: _,
             concessions,
-            // The next three are set only with a sale, a fee, or a change of the terms or the rows.
+            // The next four are set only with a sale, a fee, or a change of the terms or the rows.
             sale_price: _,
             fee_schedules: _,
             accrued_since: _,

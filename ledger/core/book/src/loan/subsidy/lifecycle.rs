@@ -53,7 +53,7 @@ impl LoanLifecycle<'_> {
             return false;
         }
         let from = self.first_day_of(row);
-        self.rates.iter().any(|(on, _)| *on > from)
+        self.rates.iter().any(|(on, _)| *on > from) || self.rates_of_fixed_days.contains_key(&from)
     }
 
     /// Returns the subsidised fraction of the interest for a range of days, weighted by each day's rate and
@@ -62,9 +62,14 @@ impl LoanLifecycle<'_> {
         let year_days = self.contract.terms.day_count.year_days();
         let (mut subsidised, mut total) = (BigRational::zero(), BigRational::zero());
         for (from, to) in self.intervals(from, to, None) {
-            let rate = self.rate_on(from);
+            let fixed_rate = self.rates_of_fixed_days.get(&from).copied();
+            let rate = fixed_rate.unwrap_or_else(|| self.rate_on(from));
             let drawn = self.draws.iter().filter(|draw| draw.on <= from).map(|draw| from_terms(draw.amount));
-            let repaid = self.rows.iter().filter(|row| row.due_on <= from).map(Row::principal_scheduled);
+            // A fixed day bears interest on the principal that was waived or prepaid on it.
+            let accrues =
+                |row: &Row| fixed_rate.is_some() && row.kind == RowKind::Prepayment && row.due_on == from;
+            let repaid = self.rows.iter().filter(|row| row.due_on <= from && !accrues(row));
+            let repaid = repaid.map(Row::principal_scheduled);
             // At least one minor unit, so that the rates decide if nothing is scheduled.
             let principal = (drawn.sum::<Money>() - repaid.sum::<Money>()).max(Money::new(1));
             let weight = ratio(rate.percent.numerator(), rate.percent.denominator())
@@ -84,6 +89,18 @@ impl LoanLifecycle<'_> {
         self.subsidises_by_day = true;
         let billed = self.rows.iter().filter(|row| row.due_on <= on || row.kind == RowKind::Arrears);
         self.fixed_subsidies.extend(billed.map(|row| (row.key, row.subsidised)));
+    }
+
+    /// Records the rate of a day whose interest is already fixed, before the rate changes on that day. The day's
+    /// subsidy follows the rate that it bears.
+    pub(in crate::loan) fn keep_subsidy_rate_of_fixed_day(&mut self, on: Day) {
+        let current = self.current_instalment_index(on).and_then(|index| self.rows.get(index));
+        if self.subsidises_by_day
+            && current.is_some_and(|row| row.from > on && row.interest_settled.is_positive())
+        {
+            let rate = self.rate_on(on);
+            self.rates_of_fixed_days.entry(on).or_insert(rate);
+        }
     }
 
     /// Fixes the subsidy of a period in which the rate changed, once an early settlement has ended it.

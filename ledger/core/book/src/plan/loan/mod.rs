@@ -122,14 +122,13 @@ impl Planner<'_> {
         self.check_replay(operation, &plan).map_err(|status| (status, None))?;
         let accruals =
             &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
-        plan.accrued = match &plan.entry {
-            RegisterUpdate::CompactState { unbilled: (before, after), .. } => {
-                accruals.change(before, after, plan.today)
-            }
-            RegisterUpdate::Expanded { loan, evaluation, .. } => {
-                accruals.change(&loan.unbilled, &evaluation.unbilled, plan.today)
-            }
+        let (before, after) = match &plan.entry {
+            RegisterUpdate::CompactState { unbilled: (before, after), .. } => (before, after),
+            RegisterUpdate::Expanded { loan, evaluation, .. } => (&loan.unbilled, &evaluation.unbilled),
         };
+        let [before, after] =
+            [before, after].map(|unbilled| unbilled.started_by(plan.today, self.loans.behaviour));
+        plan.accrued = accruals.change(&before, &after, plan.today);
         Ok(plan)
     }
 
