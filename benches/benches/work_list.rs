@@ -7,7 +7,7 @@
 
 use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
 use fen_benches::loans::{Bank, ORDERS, date};
-use fen_book::collections::{LoanFilter, Overdue, WorkOrder};
+use fen_book::collections::{LoanFilter, OverdueLoanSelection, WorkListSortOrder};
 use fen_book::{Behaviour, BusinessDate};
 use std::ops::Range;
 use std::time::{Duration, Instant};
@@ -35,8 +35,8 @@ fn work_list(criterion: &mut Criterion) {
     let unassigned = LoanFilter { branch: Some(String::new()), ..LoanFilter::default() };
     let mut group = criterion.benchmark_group("work_list");
     group.sampling_mode(SamplingMode::Flat).sample_size(20);
-    for sort in WorkOrder::ALL {
-        let overdue = Overdue { days_min: 1, days_max: u32::MAX, amount_min: 0, sort };
+    for sort in WorkListSortOrder::ALL {
+        let overdue = OverdueLoanSelection { days_min: 1, days_max: u32::MAX, amount_min: 0, sort };
         let first = view.work_list(&all, overdue, (None, PAGE_LOANS));
         assert_eq!(first.total, loans, "every loan must be overdue");
         for (name, filter, after) in

@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 /// When a local cluster starts, it renews certificates that expire within this many days.
-const RENEW_DAYS: i64 = 30;
+const RENEW_BEFORE_EXPIRY_DAYS: i64 = 30;
 
 /// The maximum validity of a user or service certificate, in days.
 const PRINCIPAL_DAYS_MAX: u16 = 825;
@@ -179,7 +179,8 @@ impl CaDirectory {
             let reason = format!("{days} days: validity must be 1 to {PRINCIPAL_DAYS_MAX} days");
             return Err(CertificateError::Rejected(reason));
         }
-        let generated = request.is_none().then(|| fen_access::issue::request(principal)).transpose();
+        let generated =
+            request.is_none().then(|| fen_access::issue::generate_key_and_csr(principal)).transpose();
         let generated = generated.map_err(CertificateError::Rejected)?;
         let csr = request.or_else(|| generated.as_ref().map(|(_, csr)| csr.as_str())).unwrap_or_default();
         let text = self.authority.sign_request(csr, (&principal.to_string(), &principal.uri()), days)?;
@@ -263,11 +264,11 @@ fn node_certificate_names(config: &Config) -> Vec<String> {
 
 /// Renews soon-to-expire certificates in a directory that holds the CA, the nodes and a client together, as
 /// in a development cluster.
-pub(crate) fn renew_all(dir: &Path, nodes: &[Config]) -> Result<(), CertificateError> {
+pub(crate) fn renew_expiring_certificates(dir: &Path, nodes: &[Config]) -> Result<(), CertificateError> {
     let now = jiff::Timestamp::now().as_second();
     let expires_soon = |path: &Path| {
         let expiry = fs::read_to_string(path).ok().and_then(|text| certificate_expiry(&text));
-        expiry.is_some_and(|expiry| expiry - now < RENEW_DAYS * 86_400)
+        expiry.is_some_and(|expiry| expiry - now < RENEW_BEFORE_EXPIRY_DAYS * 86_400)
     };
     let client = dir.join("client.pem");
     let nodes = nodes.iter().filter(|node| node.security.certificate.as_deref().is_some_and(expires_soon));
@@ -303,13 +304,18 @@ pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::local::{Hosts, Layout};
+    use crate::local::{LocalClusterLayout, NodeIpAssignment};
 
     #[test]
     fn ca_directory_issues_and_revokes_certificates() {
         let dir = tempfile::tempdir().unwrap();
-        let layout = Layout { nodes: 1, port: 7001, is_plaintext: false, hosts: Hosts::Loopback };
-        let file = layout.files(&dir.path().join("nodes")).unwrap().remove(0);
+        let layout = LocalClusterLayout {
+            nodes: 1,
+            port: 7001,
+            is_plaintext: false,
+            hosts: NodeIpAssignment::Loopback,
+        };
+        let file = layout.ensure_config_files(&dir.path().join("nodes")).unwrap().remove(0);
         let mut config = Config::read(&file).unwrap();
         config.advertise.client = Some("node-1.bank.example:7001".to_owned());
         let authority = CaDirectory::open_or_create(&dir.path().join("authority")).unwrap();
@@ -331,10 +337,10 @@ mod tests {
         assert_eq!(fs::read_to_string(client.join("authority.pem")).unwrap(), pem.authority);
         let crl = authority.revoke(&client.join("client.pem")).unwrap();
         config.security.revoked = Some(crl);
-        fen_net::Credentials::new(config.pem().unwrap().unwrap()).unwrap();
+        fen_net::Credentials::new(config.read_tls_credentials().unwrap().unwrap()).unwrap();
         let (teller, manager): (Principal, Principal) =
             ("clerk-1".parse().unwrap(), "chief".parse().unwrap());
-        let (_, request) = fen_access::issue::request(&manager).unwrap();
+        let (_, request) = fen_access::issue::generate_key_and_csr(&manager).unwrap();
         let out = dir.path().join("clerk-1");
         authority.issue_principal(&teller, Some(&request), &out, 90).unwrap();
         let issued = fs::read_to_string(out.join("client.pem")).unwrap();

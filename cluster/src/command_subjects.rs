@@ -22,7 +22,7 @@ mod held_funds;
 mod moved;
 mod moved_sums;
 
-pub(crate) use agreements::{agreement_operation, customer};
+pub(crate) use agreements::{agreement_operation, owning_customer_id};
 pub(crate) use authoriser::CommandAuthoriser;
 pub(crate) use facts::{CommandFacts, LedgerAndProduct, OrderDetails, ReservationDetails};
 pub(crate) use moved::{
@@ -30,7 +30,7 @@ pub(crate) use moved::{
     posted_by_records,
 };
 
-use fen_access::check::{Coverage, EffectivePermissions, EventAttributes};
+use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
 use fen_access::{Operation, Permission};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
@@ -41,13 +41,15 @@ use zerocopy::{FromBytes, Immutable, KnownLayout};
 
 /// Iterates over packed records of any alignment. A truncated record is ignored here and rejected by other
 /// validation.
-pub(crate) fn records<R: FromBytes + KnownLayout + Immutable>(bytes: &[u8]) -> impl Iterator<Item = R> {
+pub(crate) fn iter_packed_records<R: FromBytes + KnownLayout + Immutable>(
+    bytes: &[u8],
+) -> impl Iterator<Item = R> {
     bytes.chunks_exact(size_of::<R>()).filter_map(|bytes| R::read_from_bytes(bytes).ok())
 }
 
 /// Returns the operation of a loan event, and the product and amount that it specifies.
 pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, Amount) {
-    (event.operation().into(), event.product().unwrap_or(0), Amount::new(event.limit_amount()))
+    (event.operation().into(), event.product().unwrap_or(0), Amount::new(event.amount_towards_limits()))
 }
 
 /// Returns the operation for a kind of packed records.
@@ -84,12 +86,12 @@ pub(crate) fn needs_approval(
     };
     matches!(
         powers.covers(Permission::SubmitFiles, &touched),
-        Coverage::AboveLimit(_) | Coverage::AboveDailyLimit(_)
+        ScopeCoverage::AboveLimit(_) | ScopeCoverage::AboveDailyLimit(_)
     )
 }
 
 /// Returns the operation for a command to the payment file registry.
-pub(crate) fn file_operation(order: &BatchOrder) -> Operation {
+pub(crate) fn payment_file_operation(order: &BatchOrder) -> Operation {
     match order {
         BatchOrder::Enter(file) if is_standing(file) => Operation::EnterStanding,
         BatchOrder::Enter(_) => Operation::SubmitFile,

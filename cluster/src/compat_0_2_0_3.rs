@@ -44,11 +44,11 @@ pub(crate) fn decode_directory_rejection(reason: String) -> ServeError {
 mod tests {
     use super::*;
 
-    const RELEASED: &str = "write_off: it always takes two: a second person has to release it";
+    const RELEASED_DENIAL_MESSAGE: &str = "write_off: it always takes two: a second person has to release it";
 
     #[test]
     fn kind_of_denial_does_not_depend_on_its_message() {
-        for message in ["", "any wording", RELEASED, &format!("{RELEASED} ")] {
+        for message in ["", "any wording", RELEASED_DENIAL_MESSAGE, &format!("{RELEASED_DENIAL_MESSAGE} ")] {
             assert_eq!(decode_denial(encode_denial(message, true)).code().name(), "approval_required");
             assert_eq!(decode_denial(encode_denial(message, false)).code().name(), "permission_denied");
         }
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn kind_of_directory_denial_does_not_depend_on_its_message() {
         use fen_access::denial::encode;
-        for message in ["", "any wording", RELEASED] {
+        for message in ["", "any wording", RELEASED_DENIAL_MESSAGE] {
             let decode = |needs_approval| decode_directory_rejection(encode(message, needs_approval));
             assert_eq!(decode(false), ServeError::Forbidden(message.to_owned()));
             assert_eq!(decode(true), ServeError::NeedsApproval(message.to_owned()));
@@ -65,27 +65,30 @@ mod tests {
         // Released peers look for these phrases in the whole response.
         let released = |encoded: String| rejection_code(&encoded, ErrorCode::InvalidRequest);
         assert_eq!(released(encode("grant: person/li lacks the role", false)), ErrorCode::PermissionDenied);
-        assert_eq!(released(encode(RELEASED, true)), ErrorCode::ApprovalRequired);
+        assert_eq!(released(encode(RELEASED_DENIAL_MESSAGE, true)), ErrorCode::ApprovalRequired);
     }
 
     #[test]
     fn released_clients_recognise_current_denials() {
-        use fen_access::{Operation, Rejection};
+        use fen_access::{AccessDenial, Operation};
         let (principal, operation): (fen_access::Principal, _) = ("li".parse().unwrap(), Operation::Grant);
         let decode = |message: &str| rejection_code(message, ErrorCode::InvalidRequest);
-        let missing = Rejection::MissingRole { principal: principal.clone(), operation };
-        let out_of_scope = Rejection::OutOfScope { principal, operation, subject: String::new() };
+        let missing = AccessDenial::MissingRole { principal: principal.clone(), operation };
+        let out_of_scope = AccessDenial::OutOfScope { principal, operation, subject: String::new() };
         for denial in [missing, out_of_scope] {
             assert_eq!(decode_directory_rejection(denial.to_string()).code(), ErrorCode::PermissionDenied);
         }
         assert_eq!(decode(&encode_denial("", true)), ErrorCode::ApprovalRequired);
-        let pending = fen_access::proposal::pending_message(RELEASED, 7);
+        let pending = fen_access::proposal::pending_message(RELEASED_DENIAL_MESSAGE, 7);
         assert_eq!(decode(&pending), ErrorCode::AwaitingApproval { proposal: 7 });
     }
 
     #[test]
     fn released_encoding_is_unchanged() {
-        assert_eq!(encode_denial(RELEASED, true), RELEASED);
-        assert_eq!(decode_denial(RELEASED.to_owned()), ServeError::NeedsApproval(RELEASED.to_owned()));
+        assert_eq!(encode_denial(RELEASED_DENIAL_MESSAGE, true), RELEASED_DENIAL_MESSAGE);
+        assert_eq!(
+            decode_denial(RELEASED_DENIAL_MESSAGE.to_owned()),
+            ServeError::NeedsApproval(RELEASED_DENIAL_MESSAGE.to_owned())
+        );
     }
 }

@@ -103,7 +103,7 @@ pub struct Config {
     pub security: SecurityConfig,
     /// Memory and disk limits.
     #[serde(default)]
-    pub limits: Limits,
+    pub limits: NodeResourceLimits,
     /// Heartbeat and election timing.
     #[serde(default)]
     pub tempo: TimingConfig,
@@ -163,14 +163,14 @@ pub struct ArchiveConfig {
     /// A directory shared by all nodes, or an `s3://` URL. It is never created automatically.
     pub directory: PathBuf,
     /// The maximum interval between archive files while there is activity.
-    #[serde(default = "every_seconds")]
+    #[serde(default = "default_archive_interval_seconds")]
     pub every_seconds: u64,
     /// The amount of log that each shard retains while it cannot be archived.
     #[serde(default = "log_mb_max")]
     pub log_mb_max: u64,
 }
 
-fn every_seconds() -> u64 {
+fn default_archive_interval_seconds() -> u64 {
     10
 }
 
@@ -182,7 +182,7 @@ impl ArchiveConfig {
     /// Creates a configuration for this directory, with defaults for everything else.
     pub fn at(directory: &Path) -> Self {
         let directory = directory.to_owned();
-        Self { directory, every_seconds: every_seconds(), log_mb_max: log_mb_max() }
+        Self { directory, every_seconds: default_archive_interval_seconds(), log_mb_max: log_mb_max() }
     }
 }
 
@@ -213,7 +213,7 @@ pub struct SecurityConfig {
 /// A node's memory and disk limits.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
-pub struct Limits {
+pub struct NodeResourceLimits {
     /// The size of the in-memory cache of recent log entries, per shard.
     pub cache_mb: usize,
     /// The amount of log after which a checkpoint is due.
@@ -225,7 +225,7 @@ pub struct Limits {
     pub kept_entries: u64,
 }
 
-impl Default for Limits {
+impl Default for NodeResourceLimits {
     fn default() -> Self {
         Self { cache_mb: 64, replay_mb: 256, segment_mb: 64, kept_entries: 128 }
     }
@@ -297,9 +297,9 @@ impl Default for ClientLimits {
 ///
 /// # Errors
 /// Returns an error if the file cannot be read or is invalid.
-pub fn entry_of(file: &Path) -> Result<wire::Node, NodeError> {
+pub fn read_node_entry(file: &Path) -> Result<wire::Node, NodeError> {
     let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
-    Config::read(file)?.entry().map_err(config_error)
+    Config::read(file)?.node_entry().map_err(config_error)
 }
 
 fn has_port(address: &str) -> bool {
@@ -438,7 +438,7 @@ impl Config {
     /// # Errors
     /// Returns an error if the node listens on a wildcard address and has no corresponding advertised
     /// address.
-    pub fn entry(&self) -> Result<wire::Node, String> {
+    pub fn node_entry(&self) -> Result<wire::Node, String> {
         let reachable_address =
             |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
                 Some(address) => Ok(address.clone()),
@@ -468,14 +468,14 @@ impl Config {
     }
 
     /// Returns the heartbeat and election timing.
-    pub fn tempo(&self) -> RaftTiming {
+    pub fn raft_timing(&self) -> RaftTiming {
         let TimingConfig { heartbeat_ms, election_ms_min, election_ms_max } = self.tempo;
         RaftTiming { heartbeat_ms, election_ms_min, election_ms_max }
     }
 
     /// Reads the node's current credentials and trust settings from their files. Returns `None` in plaintext
     /// mode.
-    pub(crate) fn pem(&self) -> Result<Option<Pem>, NodeError> {
+    pub(crate) fn read_tls_credentials(&self) -> Result<Option<Pem>, NodeError> {
         let Some(Certificates { authority, certificate, key }) = self.certificates()? else {
             return Ok(None);
         };
@@ -555,7 +555,7 @@ impl Certificates {
 mod tests {
     use super::*;
 
-    const VALID: &str = "cluster = \"c0ffee\"\nnode = 1\ndata = \"d\"\npeer_address = \"127.0.0.1:1\"\n\
+    const VALID_CONFIG_TOML: &str = "cluster = \"c0ffee\"\nnode = 1\ndata = \"d\"\npeer_address = \"127.0.0.1:1\"\n\
                          client_address = \"127.0.0.1:2\"\n[security]\nplaintext = true\n";
 
     fn read(text: &str) -> Result<Config, String> {
@@ -567,11 +567,11 @@ mod tests {
 
     #[test]
     fn misspelt_key_suggests_the_closest_valid_key() {
-        assert!(read(VALID).is_ok());
-        let error_for = |from: &str, to: &str| read(&VALID.replace(from, to)).unwrap_err();
+        assert!(read(VALID_CONFIG_TOML).is_ok());
+        let error_for = |from: &str, to: &str| read(&VALID_CONFIG_TOML.replace(from, to)).unwrap_err();
         assert!(error_for("client_address", "client_adress").contains("did you mean `client_address`?"));
         assert!(error_for("plaintext", "plain_text").contains("did you mean `plaintext`?"));
-        let tempo = format!("{VALID}[tempo]\nheartbeat = 40\n");
+        let tempo = format!("{VALID_CONFIG_TOML}[tempo]\nheartbeat = 40\n");
         assert!(read(&tempo).unwrap_err().contains("did you mean `heartbeat_ms`?"));
         let unrelated_error = error_for("node = 1", "node = 1\nzzzzzzzzzzzz = 1");
         assert!(
@@ -586,11 +586,12 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let file = dir.path().join("node.toml");
             std::fs::write(&file, text).unwrap();
-            entry_of(&file).map_err(|config_error| config_error.to_string())
+            read_node_entry(&file).map_err(|config_error| config_error.to_string())
         };
-        let plain = entry(VALID).unwrap();
+        let plain = entry(VALID_CONFIG_TOML).unwrap();
         assert_eq!((&plain.peer_address[..], &plain.client_address[..]), ("127.0.0.1:1", "127.0.0.1:2"));
-        let named = format!("{VALID}[advertise]\npeer = \"node-1.bank:7101\"\n[limits]\ncache_mb = 8\n");
+        let named =
+            format!("{VALID_CONFIG_TOML}[advertise]\npeer = \"node-1.bank:7101\"\n[limits]\ncache_mb = 8\n");
         assert_eq!(entry(&named).unwrap().peer_address, "node-1.bank:7101");
         assert_eq!(read(&named).unwrap().limits.cache_mb, 8);
         assert!(entry(&named.replace(":7101", "")).unwrap_err().contains("not a host and port"));
@@ -599,16 +600,17 @@ mod tests {
 
     #[test]
     fn invalid_values_are_rejected_with_their_key() {
-        let error_for = |from: &str, to: &str| read(&VALID.replace(from, to)).unwrap_err();
+        let error_for = |from: &str, to: &str| read(&VALID_CONFIG_TOML.replace(from, to)).unwrap_err();
         assert!(error_for("node = 1", "node = 0").contains("node: 0 is not a valid node id"));
         assert!(error_for("c0ffee", "coffee").contains("cluster: up to 32 hex digits"));
         assert!(error_for("127.0.0.1:2", "10.0.0.1:2").contains("security.plaintext"));
         assert!(error_for("plaintext = true", "plaintext = false").contains("all three"));
         assert!(error_for("node = 1", "node = 1\nwatch_address = \"10.0.0.1:3\"").contains("watch_address"));
-        let with_retention = |kept_gb: u32| read(&format!("{VALID}[audit]\nkept_gb = {kept_gb}\n"));
+        let with_retention =
+            |kept_gb: u32| read(&format!("{VALID_CONFIG_TOML}[audit]\nkept_gb = {kept_gb}\n"));
         assert_eq!(with_retention(22).unwrap().audit.limits().files, 352, "files of 64 MiB each");
         assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
-        let archived = format!("{VALID}[archive]\ndirectory = \"log\"\n");
+        let archived = format!("{VALID_CONFIG_TOML}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();
         assert!(archive.directory.ends_with("log") && archive.directory.is_absolute());
         assert_eq!((archive.every_seconds, archive.log_mb_max), (10, 2_048));

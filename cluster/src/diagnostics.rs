@@ -16,12 +16,12 @@ use tracing::{Event, Level};
 
 const REDACTED: &str = "[redacted]";
 /// The number of log events retained.
-const EVENTS_MAX: usize = 2_000;
+const RETAINED_LOG_EVENTS_MAX: usize = 2_000;
 /// The number of characters retained of each log field.
 const FIELD_CHARACTERS_MAX: usize = 400;
 
 /// Log fields that describe the cluster's topology or a duration.
-const SAFE_FIELDS: [&str; 13] = [
+const UNREDACTED_LOG_FIELDS: [&str; 13] = [
     "ahead_ms", "group", "index", "leader", "node", "peer", "release", "segment", "shard", "site", "term",
     "times", "to",
 ];
@@ -29,7 +29,7 @@ const SAFE_FIELDS: [&str; 13] = [
 /// interpolate errors, which can quote a command.
 const SAFE_MESSAGE_MODULES: [&str; 5] = ["fen::", "fen_cluster::", "fen_net::", "fen_raft::", "fen_store::"];
 /// Modules that never handle a command, a customer's record or a secret, so that all their fields are safe.
-const SAFE_MODULES: [&str; 8] = [
+const UNREDACTED_LOG_MODULES: [&str; 8] = [
     "fen_cluster::node::clock_monitor",
     "fen_cluster::node::disk_space",
     "fen_cluster::node::leadership_transfer",
@@ -40,7 +40,7 @@ const SAFE_MODULES: [&str; 8] = [
     "fen_raft::log_writer",
 ];
 /// Configuration keys whose text values are safe. Numbers and booleans always are.
-const SAFE_KEYS: [&str; 10] = [
+const UNREDACTED_CONFIG_KEYS: [&str; 10] = [
     "client",
     "client_address",
     "cluster",
@@ -81,20 +81,20 @@ pub fn record_log(event: &Event<'_>) {
         "module": metadata.target(), "line": metadata.line(), "fields": visitor.fields,
     });
     let mut log = LOG.lock().unwrap_or_else(PoisonError::into_inner);
-    if log.len() >= EVENTS_MAX {
+    if log.len() >= RETAINED_LOG_EVENTS_MAX {
         log.pop_front();
     }
     log.push_back(line.to_string());
 }
 
 /// Returns the retained log lines, oldest first.
-pub(crate) fn log() -> Vec<String> {
+pub(crate) fn retained_log_lines() -> Vec<String> {
     LOG.lock().unwrap_or_else(PoisonError::into_inner).iter().cloned().collect()
 }
 
 fn is_safe_field(module: &str, field: &str) -> bool {
-    SAFE_FIELDS.contains(&field)
-        || SAFE_MODULES.contains(&module)
+    UNREDACTED_LOG_FIELDS.contains(&field)
+        || UNREDACTED_LOG_MODULES.contains(&module)
         || field == "message" && SAFE_MESSAGE_MODULES.iter().any(|prefix| module.starts_with(prefix))
 }
 
@@ -129,7 +129,7 @@ fn redact(key: &str, value: &mut Value) {
     match value {
         Value::Object(table) => table.iter_mut().for_each(|(key, value)| redact(key, value)),
         Value::Array(values) => values.iter_mut().for_each(|value| redact(key, value)),
-        Value::String(text) if !SAFE_KEYS.contains(&key) => REDACTED.clone_into(text),
+        Value::String(text) if !UNREDACTED_CONFIG_KEYS.contains(&key) => REDACTED.clone_into(text),
         Value::String(_) | Value::Number(_) | Value::Bool(_) | Value::Null => {}
     }
 }

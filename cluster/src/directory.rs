@@ -29,26 +29,26 @@ mod split_abort;
 
 pub use balancer::BalancerChange;
 pub use change::DirectoryChange;
-pub(crate) use followed_split::{COPY_INDEX, SplitEvent};
+pub(crate) use followed_split::{SHARD_COPY_LOG_INDEX, SplitEvent};
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
-    DirectoryBackup, IDLE, SUBDIRECTORY, idle_entry_batch, log_time_of, registry_entry_batch,
-    registry_entry_batch_at, registry_entry_batch_by,
+    DIRECTORY_STATE_DIR, DirectoryBackup, IDLE_ENTRY_TAG, idle_entry_batch, log_time_of,
+    registry_entry_batch, registry_entry_batch_at, registry_entry_batch_by,
 };
-pub(crate) use node_removal::SINCE as LEAVING_SINCE;
+pub(crate) use node_removal::NODE_REMOVAL_BEHAVIOUR_MIN as LEAVING_SINCE;
 pub use site::{FollowedEntry, SiteChange, SiteFence, SplitCopy, Standby, Takeover};
-pub use skipped::{Failure, SkippedCommand};
+pub use skipped::{ReportedCommandFailure, SkippedCommand};
 pub use split_abort::SplitChange;
 
 use balancer::BalancerState;
-use fen_access::Access;
+use fen_access::AccessControl;
 use fen_book::home::{SLOTS, Slot, Slots};
 use fen_net::{INITIAL_BEHAVIOUR, NodeId, Peers};
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-const VERSION: u32 = 1;
+const DIRECTORY_FORMAT_VERSION: u32 = 1;
 /// Maximum number of shards in a cluster.
 pub const SHARDS_MAX: u32 = 256;
 /// Default number of replicas per shard, if the cluster has enough nodes.
@@ -196,14 +196,14 @@ pub struct Directory {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) gross_clearing_through: Option<i32>,
     /// The access control state.
-    #[serde(default, skip_serializing_if = "Access::is_empty")]
-    pub access: Access,
+    #[serde(default, skip_serializing_if = "AccessControl::is_empty")]
+    pub access: AccessControl,
     /// Commands that failed on a quorum of a shard's replicas. Every reader of that shard's log skips them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<SkippedCommand>,
     /// Commands that have failed on fewer replicas than a quorum.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failures: Vec<Failure>,
+    pub failures: Vec<ReportedCommandFailure>,
     /// Set if this site is a standby for another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<Standby>,
@@ -247,7 +247,7 @@ impl Directory {
     }
 
     /// Returns the desired number of replicas per shard, given enough nodes.
-    pub fn replicas(&self) -> usize {
+    pub fn desired_replica_count(&self) -> usize {
         usize::try_from(self.replicas).ok().filter(|replicas| *replicas > 0).unwrap_or(DEFAULT_REPLICAS)
     }
 

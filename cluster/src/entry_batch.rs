@@ -17,14 +17,14 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_book::command::kind::PULSE;
 use fen_raft::ENTRY_BATCH_BYTES_MAX;
 
-const VERSION: u16 = 1;
+const ENTRY_BATCH_VERSION: u16 = 1;
 /// The version of an entry replicated from the primary site.
-const FOLLOWED: u16 = 2;
+const FOLLOWED_ENTRY_VERSION: u16 = 2;
 /// The version of the entry that marks the end of replication.
-const FOLLOWED_ENDS: u16 = 3;
+const REPLICATION_END_VERSION: u16 = 3;
 const HEADER_BYTES: usize = 16;
 /// The maximum number of commands in one entry batch.
-pub const COMMANDS_MAX: usize = 1_024;
+pub const COMMANDS_PER_ENTRY_MAX: usize = 1_024;
 /// The maximum body size of a command that has an entry batch to itself.
 pub const BODY_BYTES_MAX: usize = ENTRY_BATCH_BYTES_MAX - 2 * HEADER_BYTES;
 
@@ -43,12 +43,12 @@ fn padded_len(bytes: usize) -> usize {
 
 /// Builds one entry batch from commands.
 #[derive(Debug)]
-pub struct Packer {
+pub struct EntryBatchPacker {
     bytes: BytesMut,
     commands: u16,
 }
 
-impl Default for Packer {
+impl Default for EntryBatchPacker {
     fn default() -> Self {
         let mut bytes = BytesMut::with_capacity(4_096);
         bytes.put_bytes(0, HEADER_BYTES);
@@ -56,16 +56,16 @@ impl Default for Packer {
     }
 }
 
-impl Packer {
+impl EntryBatchPacker {
     /// Returns whether a command with a body of this size still fits.
     pub fn fits(&self, body_bytes: usize) -> bool {
-        usize::from(self.commands) < COMMANDS_MAX
+        usize::from(self.commands) < COMMANDS_PER_ENTRY_MAX
             && self.bytes.len() + HEADER_BYTES + padded_len(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
     /// Returns whether such a command still fits together with `others` commands that have no body.
     pub fn fits_with(&self, body_bytes: usize, others: u16) -> bool {
-        usize::from(self.commands + others) < COMMANDS_MAX
+        usize::from(self.commands + others) < COMMANDS_PER_ENTRY_MAX
             && self.fits(body_bytes + usize::from(others) * HEADER_BYTES)
     }
 
@@ -90,7 +90,7 @@ impl Packer {
     /// Returns the encoded entry batch with a log time, which earlier releases ignore.
     pub fn finish_at(mut self, log_time: u64) -> Bytes {
         self.bytes[8..16].copy_from_slice(&log_time.to_le_bytes());
-        self.bytes[0..2].copy_from_slice(&VERSION.to_le_bytes());
+        self.bytes[0..2].copy_from_slice(&ENTRY_BATCH_VERSION.to_le_bytes());
         self.bytes[2..4].copy_from_slice(&self.commands.to_le_bytes());
         self.bytes.freeze()
     }
@@ -103,7 +103,7 @@ pub fn log_time(entry_batch: &[u8]) -> u64 {
 
 /// The log in which an entry batch was first written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Origin {
+pub(crate) enum EntryBatchOrigin {
     /// This log.
     Own,
     /// The primary site's log, at an index with these low 32 bits.
@@ -114,28 +114,30 @@ pub(crate) enum Origin {
 
 /// Converts an entry of the primary's log for the standby's log. An entry that is not an entry batch becomes
 /// one without commands.
-pub(crate) fn followed(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
+pub(crate) fn to_standby_entry(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
     let mut bytes = BytesMut::from(entry_batch.unwrap_or(&[0; HEADER_BYTES]));
-    bytes[..2].copy_from_slice(&FOLLOWED.to_le_bytes());
+    bytes[..2].copy_from_slice(&FOLLOWED_ENTRY_VERSION.to_le_bytes());
     bytes[4..8].copy_from_slice(&index.to_le_bytes()[..4]);
     bytes.freeze()
 }
 
 /// Returns the entry that marks the end of replication.
-pub(crate) fn followed_ends() -> Bytes {
+pub(crate) fn replication_end_entry() -> Bytes {
     let mut bytes = BytesMut::zeroed(HEADER_BYTES);
-    bytes[..2].copy_from_slice(&FOLLOWED_ENDS.to_le_bytes());
+    bytes[..2].copy_from_slice(&REPLICATION_END_VERSION.to_le_bytes());
     bytes.freeze()
 }
 
 /// Returns the origin of an entry batch.
-pub(crate) fn origin(entry_batch: &[u8]) -> Origin {
+pub(crate) fn origin(entry_batch: &[u8]) -> EntryBatchOrigin {
     match entry_batch.first_chunk::<8>() {
-        Some([version @ .., _, _, a, b, c, d]) if *version == FOLLOWED.to_le_bytes() => {
-            Origin::Followed(u32::from_le_bytes([*a, *b, *c, *d]))
+        Some([version @ .., _, _, a, b, c, d]) if *version == FOLLOWED_ENTRY_VERSION.to_le_bytes() => {
+            EntryBatchOrigin::Followed(u32::from_le_bytes([*a, *b, *c, *d]))
         }
-        Some([version @ .., _, _, _, _, _, _]) if *version == FOLLOWED_ENDS.to_le_bytes() => Origin::Ends,
-        Some(_) | None => Origin::Own,
+        Some([version @ .., _, _, _, _, _, _]) if *version == REPLICATION_END_VERSION.to_le_bytes() => {
+            EntryBatchOrigin::Ends
+        }
+        Some(_) | None => EntryBatchOrigin::Own,
     }
 }
 
@@ -153,12 +155,12 @@ pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
     }
     let (version, count) = (entry_batch.get_u16_le(), entry_batch.get_u16_le());
     entry_batch.advance(HEADER_BYTES - 4);
-    if ![VERSION, FOLLOWED].contains(&version) {
+    if ![ENTRY_BATCH_VERSION, FOLLOWED_ENTRY_VERSION].contains(&version) {
         return Err(format!(
-            "entry batch has version {version}; this release supports up to {FOLLOWED_ENDS}"
+            "entry batch has version {version}; this release supports up to {REPLICATION_END_VERSION}"
         ));
     }
-    let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_MAX));
+    let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_PER_ENTRY_MAX));
     for _command in 0..count {
         if entry_batch.len() < HEADER_BYTES {
             return Err("entry batch is truncated in a command header".to_owned());
@@ -209,7 +211,7 @@ mod tests {
 
     #[test]
     fn batches_round_trip_and_reject_wrong_lengths() {
-        let mut packer = Packer::default();
+        let mut packer = EntryBatchPacker::default();
         let commands: Vec<PackedCommand> = [0_usize, 1, 16, 128, 300]
             .iter()
             .map(|size| PackedCommand { kind: 7, body: Bytes::from(vec![9; *size]) })
@@ -230,7 +232,7 @@ mod tests {
     #[test]
     fn batch_carries_log_time_and_only_pulses_are_idle() {
         let entry_batch = |kinds: &[(u16, usize)], time| {
-            let mut packer = Packer::default();
+            let mut packer = EntryBatchPacker::default();
             for (kind, bytes) in kinds {
                 packer.add(&PackedCommand { kind: *kind, body: Bytes::from(vec![0; *bytes]) });
             }
@@ -245,19 +247,25 @@ mod tests {
 
     #[test]
     fn replicated_batch_keeps_its_commands_and_origin() {
-        let mut packer = Packer::default();
+        let mut packer = EntryBatchPacker::default();
         packer.add(&PackedCommand { kind: 7, body: Bytes::from_static(b"abc") });
         let own = packer.finish_at(77);
-        let replicated = followed(Some(&own), (5 << 32) + 9);
-        assert_eq!((origin(&own), origin(&replicated)), (Origin::Own, Origin::Followed(9)));
+        let replicated = to_standby_entry(Some(&own), (5 << 32) + 9);
+        assert_eq!(
+            (origin(&own), origin(&replicated)),
+            (EntryBatchOrigin::Own, EntryBatchOrigin::Followed(9))
+        );
         assert_eq!((log_time(&replicated), unpack(replicated.clone())), (77, unpack(own)));
-        assert_eq!(unpack(followed(None, 3)).unwrap(), []);
-        assert_eq!((origin(&followed_ends()), origin(&[])), (Origin::Ends, Origin::Own));
+        assert_eq!(unpack(to_standby_entry(None, 3)).unwrap(), []);
+        assert_eq!(
+            (origin(&replication_end_entry()), origin(&[])),
+            (EntryBatchOrigin::Ends, EntryBatchOrigin::Own)
+        );
     }
 
     #[test]
     fn a_full_batch_fits_alone() {
-        let mut packer = Packer::default();
+        let mut packer = EntryBatchPacker::default();
         assert!(packer.fits(fen_book::EVENTS_MAX * 128));
         packer.add(&PackedCommand { kind: 1, body: Bytes::from(vec![0; fen_book::EVENTS_MAX * 128]) });
         assert!(packer.finish().len() <= ENTRY_BATCH_BYTES_MAX);

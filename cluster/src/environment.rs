@@ -33,7 +33,7 @@ pub trait ApplyObserver: Send + Sync {
 
 /// The runtime dependencies of a node. See the module documentation.
 #[derive(Clone)]
-pub struct Environment {
+pub struct NodeEnvironment {
     /// The disk that stores all data.
     pub disk: Arc<dyn Disk>,
     /// The transport to peers.
@@ -63,9 +63,9 @@ fn open_archive(archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
     })
 }
 
-impl Environment {
+impl NodeEnvironment {
     /// Returns the machine's real disk, network, threads and clock.
-    pub fn machine(config: &Config) -> Result<Self, NodeError> {
+    pub fn from_host_machine(config: &Config) -> Result<Self, NodeError> {
         let disk = RealDisk::open(&config.data).map_err(|error| NodeError::Data(error.to_string()))?;
         Ok(Self {
             disk: fen_objects::with_remote_history(Arc::new(disk)),

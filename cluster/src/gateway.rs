@@ -19,9 +19,9 @@ macro_rules! service {
                 &self,
                 request: Request<wire::$request_type>,
             ) -> Result<Response<wire::$reply>, Status> {
-                let ($gateway, $call) = (self, &Call::from_metadata(request.metadata()));
+                let ($gateway, $call) = (self, &CallContext::from_metadata(request.metadata()));
                 let $message = request.into_inner();
-                let response = $response.await.map_err(status)?;
+                let response = $response.await.map_err(to_grpc_status)?;
                 $(let response = $form(&response);)?
                 Ok(Self::read_response(response, $call))
             })*
@@ -97,9 +97,9 @@ use tonic::{Response, Status};
 /// The timeout for a call that specifies no deadline.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum timeout, whatever the caller requests.
-const TIMEOUT_MAX: Duration = Duration::from_mins(1);
+const CALL_TIMEOUT_MAX: Duration = Duration::from_mins(1);
 /// The retry delay that an overloaded node suggests.
-pub(crate) const RETRY_MS: u64 = 20;
+pub(crate) const OVERLOAD_RETRY_DELAY_MS: u64 = 20;
 
 /// The client-facing API. See the module documentation. Cheap to clone.
 #[derive(Clone)]
@@ -109,7 +109,7 @@ pub struct Gateway {
 }
 
 /// The context of one call: its deadline, and which replicas may serve its reads.
-pub(crate) struct Call {
+pub(crate) struct CallContext {
     pub(crate) deadline: Instant,
     /// Whether any replica may serve reads from its local state.
     allows_replica_reads: bool,
@@ -123,10 +123,10 @@ pub(crate) struct Call {
     leader: AtomicU64,
 }
 
-impl Call {
+impl CallContext {
     /// Creates a call with this timeout. Leaders serve its reads unless replica reads are allowed.
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
-        let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(TIMEOUT_MAX);
+        let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(CALL_TIMEOUT_MAX);
         let (age_ms, leader) = Default::default();
         Self { deadline, allows_replica_reads, wants_snapshot: false, wants_internal: false, age_ms, leader }
     }
@@ -185,7 +185,7 @@ impl Gateway {
 
     /// Builds the response to a write. With a single shard it names the leader, so that the client can save a
     /// hop next time.
-    fn write_response<T>(&self, message: T, call: &Call) -> Response<T> {
+    fn write_response<T>(&self, message: T, call: &CallContext) -> Response<T> {
         let leader = Some(call.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
         let mut response = Self::read_response(message, call);
         let has_one_shard = self.context.router.directory().shards.len() == 1;
@@ -193,7 +193,7 @@ impl Gateway {
         response
     }
 
-    fn response<T>(&self, message: T, leader: Option<NodeId>) -> Response<T> {
+    fn response_with_leader_hint<T>(&self, message: T, leader: Option<NodeId>) -> Response<T> {
         let mut response = Response::new(message);
         self.add_leader_hint(&mut response, leader);
         response
@@ -214,7 +214,7 @@ impl Gateway {
     }
 
     /// Builds the response to a read, with its staleness if a replica served it.
-    fn read_response<T>(message: T, call: &Call) -> Response<T> {
+    fn read_response<T>(message: T, call: &CallContext) -> Response<T> {
         let mut response = Response::new(message);
         if let Some(age) = call.age_ms().and_then(|age| age.to_string().parse().ok()) {
             response.metadata_mut().insert(AGE_KEY, age);
@@ -236,7 +236,7 @@ fn malformed_response() -> ServeError {
 }
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
-fn status(error: ServeError) -> Status {
+fn to_grpc_status(error: ServeError) -> Status {
     let (code, message) = (error.code(), error.to_string());
     let grpc_code = match error {
         ServeError::NotLeader(_) | ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. } => {
@@ -252,7 +252,7 @@ fn status(error: ServeError) -> Status {
     let metadata = tonic::metadata::MetadataMap::from_headers(code_headers(code));
     let mut status = Status::with_metadata(grpc_code, client_message(code, &message), metadata);
     if status.code() == tonic::Code::ResourceExhausted {
-        let retry = RETRY_MS.to_string().parse().expect("digits are a valid metadata value");
+        let retry = OVERLOAD_RETRY_DELAY_MS.to_string().parse().expect("digits are a valid metadata value");
         status.metadata_mut().insert(RETRY_KEY, retry);
     }
     status

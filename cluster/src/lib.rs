@@ -38,8 +38,8 @@ mod server;
 pub mod shard;
 pub mod traces;
 
-pub use config::{ArchiveConfig, Certificates, Config, Limits, SecurityConfig, TimingConfig};
-pub use environment::{ClientListener, Environment};
+pub use config::{ArchiveConfig, Certificates, Config, NodeResourceLimits, SecurityConfig, TimingConfig};
+pub use environment::{ClientListener, NodeEnvironment};
 pub use error::{NodeError, ServeError};
 pub use fen_book::home as route;
 pub use node::backup;

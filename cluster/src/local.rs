@@ -12,7 +12,8 @@ pub use spread::{SHARED_CPU_TIMING, set_timing};
 
 use crate::certificates::{self, CaDirectory, CertificateError, write_private};
 use crate::config::{
-    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig,
+    AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, NodeResourceLimits, SecurityConfig,
+    TimingConfig,
 };
 use crate::error::NodeError;
 use fen_api::{Client, ClientError, ClientOptions, wire};
@@ -31,11 +32,11 @@ use thiserror::Error;
 const PEER_PORT_OFFSET: u16 = 100;
 /// The range searched for free ports. The clusters in `compat/` and the end-to-end checks use ports from 21,600,
 /// and Linux allocates ephemeral ports from 32,768.
-const PORTS: Range<u16> = 10_000..21_000;
+const FREE_PORT_SEARCH_RANGE: Range<u16> = 10_000..21_000;
 /// The maximum number of base ports to try.
-const ATTEMPTS_MAX: usize = 1_000;
+const BASE_PORT_ATTEMPTS_MAX: usize = 1_000;
 
-/// The ports that [`Layout::free_port`] allocated, reserved against its other callers on this machine until
+/// The ports that [`LocalClusterLayout::free_port`] allocated, reserved against its other callers on this machine until
 /// this process exits. Nodes listen on TCP, so a UDP socket on the same port does not conflict with them.
 static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 
@@ -81,7 +82,7 @@ pub enum LocalError {
 
 /// The layout of a local cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Layout {
+pub struct LocalClusterLayout {
     /// The number of nodes.
     pub nodes: u16,
     /// The first client port. Peer ports start 100 higher.
@@ -89,19 +90,19 @@ pub struct Layout {
     /// Whether to run without certificates, which loopback does not need.
     pub is_plaintext: bool,
     /// The IP addresses of the nodes.
-    pub hosts: Hosts,
+    pub hosts: NodeIpAssignment,
 }
 
 /// The IP addresses of the nodes in a layout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Hosts {
+pub enum NodeIpAssignment {
     /// All nodes use 127.0.0.1.
     Loopback,
     /// Each node has its own network namespace and address, counting up from this one.
     From(Ipv4Addr),
 }
 
-impl Layout {
+impl LocalClusterLayout {
     /// Returns a base port for which every port of the layout was just free, and reserves those ports against
     /// other callers. They are below the ephemeral range, so no outgoing connection takes a node's port while
     /// the node is down.
@@ -109,10 +110,11 @@ impl Layout {
     /// # Errors
     /// Returns an error if no free ports are found.
     pub fn free_port(nodes: u16) -> io::Result<u16> {
-        for _attempt in 0..ATTEMPTS_MAX {
+        for _attempt in 0..BASE_PORT_ATTEMPTS_MAX {
             let [.., high, low] = *uuid::Uuid::now_v7().as_bytes();
             let random = u16::from_be_bytes([high, low]);
-            let first = PORTS.start + random % (PORTS.end - PORTS.start);
+            let first = FREE_PORT_SEARCH_RANGE.start
+                + random % (FREE_PORT_SEARCH_RANGE.end - FREE_PORT_SEARCH_RANGE.start);
             let ports = (0..nodes).flat_map(|node| [first + node, first + PEER_PORT_OFFSET + node]);
             let claimed: io::Result<Vec<UdpSocket>> = ports
                 .map(|port| {
@@ -133,7 +135,7 @@ impl Layout {
     ///
     /// # Errors
     /// Returns an error if the directory cannot be written or was set up for a different number of nodes.
-    pub fn files(&self, directory: &Path) -> Result<Vec<PathBuf>, LocalError> {
+    pub fn ensure_config_files(&self, directory: &Path) -> Result<Vec<PathBuf>, LocalError> {
         let files: Vec<PathBuf> =
             (1..=self.nodes).map(|node| directory.join(format!("node-{node}.toml"))).collect();
         if files.iter().all(|file| file.exists()) {
@@ -149,7 +151,7 @@ impl Layout {
                     advice,
                 });
             }
-            certificates::renew_all(directory, &configs)?;
+            certificates::renew_expiring_certificates(directory, &configs)?;
             return Ok(files);
         }
         if files.iter().any(|file| file.exists()) {
@@ -188,7 +190,7 @@ impl Layout {
             client_address: self.address(index, 0)?,
             watch_address: None,
             security,
-            limits: Limits::default(),
+            limits: NodeResourceLimits::default(),
             tempo: TimingConfig::default(),
             advertise: AdvertiseConfig::default(),
             clients: ClientLimits::default(),
@@ -202,8 +204,8 @@ impl Layout {
     /// Returns the IP address of the node at a zero-based index.
     fn host(self, index: u16) -> IpAddr {
         IpAddr::V4(match self.hosts {
-            Hosts::Loopback => Ipv4Addr::LOCALHOST,
-            Hosts::From(first) => Ipv4Addr::from_bits(first.to_bits() + u32::from(index)),
+            NodeIpAssignment::Loopback => Ipv4Addr::LOCALHOST,
+            NodeIpAssignment::From(first) => Ipv4Addr::from_bits(first.to_bits() + u32::from(index)),
         })
     }
 
@@ -222,7 +224,7 @@ impl Layout {
 ///
 /// # Errors
 /// Returns an error if a configuration cannot be read or written.
-pub fn open_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalError> {
+pub fn enable_browser_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalError> {
     for (port, file) in (port..).zip(files) {
         let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
         let text = std::fs::read_to_string(file).map_err(|error| io_error(error.to_string()))?;
@@ -420,7 +422,7 @@ impl LocalCluster {
         let id = 1 + self.nodes.iter().map(|node| node.config.node).max().unwrap_or(0);
         let node = &mut self.nodes[index];
         let io_error = |reason: String| LocalError::Io { path: node.file.display().to_string(), reason };
-        let port = Layout::free_port(1).map_err(|error| io_error(error.to_string()))?;
+        let port = LocalClusterLayout::free_port(1).map_err(|error| io_error(error.to_string()))?;
         let address_at = |port_offset| SocketAddr::new(node.config.client_address.ip(), port + port_offset);
         let is_plaintext = node.config.security.plaintext;
         let config = Config {
@@ -464,7 +466,7 @@ impl LocalCluster {
     }
 
     /// Returns the ids of the running processes.
-    pub fn processes(&self) -> Vec<u32> {
+    pub fn process_ids(&self) -> Vec<u32> {
         self.nodes.iter().filter_map(|node| node.child.as_ref().map(Child::id)).collect()
     }
 
@@ -538,16 +540,24 @@ mod tests {
     #[test]
     fn directory_is_initialised_once() {
         let directory = tempfile::tempdir().unwrap();
-        let layout = Layout { nodes: 3, port: 7001, is_plaintext: false, hosts: Hosts::Loopback };
-        let files = layout.files(directory.path()).unwrap();
+        let layout = LocalClusterLayout {
+            nodes: 3,
+            port: 7001,
+            is_plaintext: false,
+            hosts: NodeIpAssignment::Loopback,
+        };
+        let files = layout.ensure_config_files(directory.path()).unwrap();
         let first = std::fs::read_to_string(&files[2]).unwrap();
-        assert_eq!(layout.files(directory.path()).unwrap(), files);
+        assert_eq!(layout.ensure_config_files(directory.path()).unwrap(), files);
         assert_eq!(std::fs::read_to_string(&files[2]).unwrap(), first, "existing files are unchanged");
         let config = Config::read(&files[2]).unwrap();
         assert_eq!((config.node, config.client_address.port(), config.peer_address.port()), (3, 7003, 7103));
-        let more = Layout { nodes: 5, ..layout };
-        assert!(matches!(more.files(directory.path()), Err(LocalError::LayoutMismatch(_))));
-        let plain = Layout { is_plaintext: true, ..layout }.files(directory.path()).unwrap_err().to_string();
+        let more = LocalClusterLayout { nodes: 5, ..layout };
+        assert!(matches!(more.ensure_config_files(directory.path()), Err(LocalError::LayoutMismatch(_))));
+        let plain = LocalClusterLayout { is_plaintext: true, ..layout }
+            .ensure_config_files(directory.path())
+            .unwrap_err()
+            .to_string();
         assert!(plain.contains("leave --plaintext out"), "{plain}");
     }
 }

@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The first behaviour version in which all nodes exchange log times. Earlier logs can only be cut at a
 /// backup.
-pub const SINCE: u16 = 2;
+pub const LOG_TIME_BEHAVIOUR_MIN: u16 = 2;
 
 /// The latest log time that a node knows. Clones share the same value.
 #[derive(Clone, Default, Debug)]
@@ -51,12 +51,12 @@ impl LogTime {
 
 /// Scans one log and finds the prefix that belongs to a point in time.
 #[derive(Clone, Copy, Debug)]
-pub struct Cut {
+pub struct LogPrefixScanner {
     until: u64,
     latest: u64,
 }
 
-impl Cut {
+impl LogPrefixScanner {
     /// Creates a cut at `until`, in nanoseconds since the Unix epoch. `latest` is the latest log time before
     /// the first entry that will be checked.
     pub fn new(until: u64, latest: u64) -> Self {
@@ -105,11 +105,11 @@ mod tests {
 
     #[test]
     fn cut_ends_at_the_first_later_entry() {
-        let mut cut = Cut::new(10, 3);
+        let mut cut = LogPrefixScanner::new(10, 3);
         assert_eq!(
             [4, 0, 10, 2, 11, 5].map(|time| cut.includes(time)),
             [true, true, true, true, false, false]
         );
-        assert!(!Cut::new(10, 11).includes(0));
+        assert!(!LogPrefixScanner::new(10, 11).includes(0));
     }
 }

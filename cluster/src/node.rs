@@ -68,9 +68,9 @@ use fen_api::wire;
 use fen_console::Logins;
 use fen_net::NodeId;
 use fen_raft::{GroupId, Members, Peer};
-use health::Health;
+use health::HealthProbeState;
 use log_archive::Archiver;
-use router::Router;
+use router::ShardRouter;
 use standby::status::failover_status;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -79,16 +79,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a leadership transfer waits for the directory to record it.
-const HOLD_TIMEOUT: Duration = Duration::from_secs(1);
+const PLACEMENT_HOLD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The state shared by a node's listeners.
 pub struct NodeContext {
     /// This node's id.
     pub node: NodeId,
     /// The router to every shard's leader.
-    pub router: Router,
+    pub router: ShardRouter,
     pub(crate) cluster: String,
-    pub(crate) health: Health,
+    pub(crate) health: HealthProbeState,
     /// The log archiver, if archiving is configured.
     pub(crate) archiver: Option<Archiver>,
     pub(crate) access: NodeAccess,
@@ -263,8 +263,9 @@ impl NodeContext {
         // The transfer must also work while the directory has no quorum, so the hold is best effort.
         if directory.has_balancer() {
             let hold = DirectoryChange::Balancer(BalancerChange::Hold { group: group.0 });
-            let deadline = deadline.min(Instant::now() + HOLD_TIMEOUT);
-            let held = tokio::time::timeout_at(deadline, self.router.change(&hold, deadline)).await;
+            let deadline = deadline.min(Instant::now() + PLACEMENT_HOLD_TIMEOUT);
+            let held =
+                tokio::time::timeout_at(deadline, self.router.submit_directory_change(&hold, deadline)).await;
             if !matches!(held, Ok(Ok(()))) {
                 tracing::warn!(shard = group.0, "cannot record the transfer: the balancer may undo it");
             }
@@ -273,8 +274,12 @@ impl NodeContext {
     }
 
     /// Commits a directory change. Its effects are applied asynchronously.
-    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
-        self.router.change(change, deadline).await?;
+    pub async fn commit_directory_change(
+        &self,
+        change: &DirectoryChange,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
+        self.router.submit_directory_change(change, deadline).await?;
         tracing::info!(?change, "an operator changed the desired cluster state");
         Ok(())
     }
@@ -287,7 +292,7 @@ impl NodeContext {
     }
 
     /// Returns the steps that remain until the cluster reaches its desired state.
-    pub async fn plan(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
+    pub async fn remaining_plan_steps(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
         let response = self.router.request_directory(&PeerRequest::Plan, deadline).await?;
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }

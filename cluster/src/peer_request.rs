@@ -38,7 +38,7 @@ pub enum PeerRequest {
     StandingInstructions(wire::StandingQuery),
     /// Accesses payers' remittance texts. Addressed to the directory group, and served by the receiving node
     /// whether or not it is the leader.
-    Texts(TextsRequest),
+    Texts(RemittanceTextsRequest),
     /// Requests the directory leader's planned actions. The response is a [`wire::PlanReply`].
     Plan,
     /// Requests the balancer's plan from the directory's leader. The response is a [`wire::RebalancePlan`]. Sent
@@ -84,7 +84,7 @@ pub enum PeerRequest {
 
 /// A request about payers' remittance texts, which are stored on every node.
 #[derive(Clone, PartialEq, Debug)]
-pub enum TextsRequest {
+pub enum RemittanceTextsRequest {
     /// Stores a chunk. The response is empty.
     Store(wire::TextsPiece),
     /// Returns [`wire::TextsPiece`].
@@ -133,7 +133,7 @@ const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
 const FOLLOWER_READ_TAG: u8 = 37;
 /// The tag of log entries for a standby site.
-const FOLLOW_TAG: u8 = 38;
+const STANDBY_ENTRIES_TAG: u8 = 38;
 /// The tag of a request or response that carries a log time. The time follows, then the rest of the message.
 const LOG_TIME_TAG: u8 = 33;
 
@@ -198,10 +198,14 @@ impl PeerRequest {
             Self::RebalancePlan => bytes.put_u8(REBALANCE_PLAN_TAG),
             Self::ReadIndex => bytes.put_u8(4),
             Self::Membership(MembershipRequest::Status) => bytes.put_u8(5),
-            Self::Membership(MembershipRequest::AddLearner(node)) => put(&mut bytes, 6, node),
-            Self::Membership(MembershipRequest::SetVoters(nodes)) => put(&mut bytes, 7, nodes),
-            Self::Membership(MembershipRequest::TransferLeadership(to)) => put(&mut bytes, 8, to),
-            Self::Membership(MembershipRequest::RemoveLearners(nodes)) => put(&mut bytes, 9, nodes),
+            Self::Membership(MembershipRequest::AddLearner(node)) => put_tagged_message(&mut bytes, 6, node),
+            Self::Membership(MembershipRequest::SetVoters(nodes)) => put_tagged_message(&mut bytes, 7, nodes),
+            Self::Membership(MembershipRequest::TransferLeadership(to)) => {
+                put_tagged_message(&mut bytes, 8, to)
+            }
+            Self::Membership(MembershipRequest::RemoveLearners(nodes)) => {
+                put_tagged_message(&mut bytes, 9, nodes)
+            }
             Self::CrossShard(batch) => {
                 bytes.reserve(1 + batch.len());
                 bytes.put_u8(10);
@@ -211,15 +215,15 @@ impl PeerRequest {
                 bytes.put_u8(20);
                 bytes.put_slice(command);
             }
-            Self::Batches(query) => put(&mut bytes, 21, query),
-            Self::StandingInstructions(query) => put(&mut bytes, 22, query),
-            Self::Snapshot(request) => put(&mut bytes, 23, request),
+            Self::Batches(query) => put_tagged_message(&mut bytes, 21, query),
+            Self::StandingInstructions(query) => put_tagged_message(&mut bytes, 22, query),
+            Self::Snapshot(request) => put_tagged_message(&mut bytes, 23, request),
             Self::Release => bytes.put_u8(24),
-            Self::Texts(TextsRequest::Store(chunk)) => put(&mut bytes, 27, chunk),
-            Self::Texts(TextsRequest::Read(query)) => put(&mut bytes, 28, query),
-            Self::Texts(TextsRequest::List(query)) => put(&mut bytes, 29, query),
-            Self::Texts(TextsRequest::Erase(query)) => put(&mut bytes, 30, query),
-            Self::Texts(TextsRequest::Names(digest, after)) => {
+            Self::Texts(RemittanceTextsRequest::Store(chunk)) => put_tagged_message(&mut bytes, 27, chunk),
+            Self::Texts(RemittanceTextsRequest::Read(query)) => put_tagged_message(&mut bytes, 28, query),
+            Self::Texts(RemittanceTextsRequest::List(query)) => put_tagged_message(&mut bytes, 29, query),
+            Self::Texts(RemittanceTextsRequest::Erase(query)) => put_tagged_message(&mut bytes, 30, query),
+            Self::Texts(RemittanceTextsRequest::Names(digest, after)) => {
                 bytes.put_u8(35);
                 bytes.put_slice(digest);
                 bytes.put_slice(after.as_bytes());
@@ -232,7 +236,7 @@ impl PeerRequest {
             }
             Self::Follow(entries) => {
                 bytes.reserve(1 + entries.len());
-                bytes.put_u8(FOLLOW_TAG);
+                bytes.put_u8(STANDBY_ENTRIES_TAG);
                 bytes.put_slice(entries);
             }
             Self::Customers(request) => {
@@ -279,7 +283,7 @@ impl PeerRequest {
             24 => Ok(Self::Release),
             25 => Ok(Self::HostsShard),
             31 => Ok(Self::Report),
-            FOLLOW_TAG => Ok(Self::Follow(bytes)),
+            STANDBY_ENTRIES_TAG => Ok(Self::Follow(bytes)),
             34 => Ok(Self::Console(bytes)),
             40 => Ok(Self::Customers(bytes)),
             26 if bytes.len() > 4 => {
@@ -299,14 +303,14 @@ impl PeerRequest {
                     Box::new(request),
                 ))
             }
-            27 => decode_message(bytes).map(TextsRequest::Store).map(Self::Texts),
-            28 => decode_message(bytes).map(TextsRequest::Read).map(Self::Texts),
-            29 => decode_message(bytes).map(TextsRequest::List).map(Self::Texts),
-            30 => decode_message(bytes).map(TextsRequest::Erase).map(Self::Texts),
+            27 => decode_message(bytes).map(RemittanceTextsRequest::Store).map(Self::Texts),
+            28 => decode_message(bytes).map(RemittanceTextsRequest::Read).map(Self::Texts),
+            29 => decode_message(bytes).map(RemittanceTextsRequest::List).map(Self::Texts),
+            30 => decode_message(bytes).map(RemittanceTextsRequest::Erase).map(Self::Texts),
             35 => {
                 let (digest, after) = bytes.split_first_chunk().ok_or("request is missing its digest")?;
                 let after = std::str::from_utf8(after).map_err(|error| error.to_string())?;
-                Ok(Self::Texts(TextsRequest::Names(*digest, after.to_owned())))
+                Ok(Self::Texts(RemittanceTextsRequest::Names(*digest, after.to_owned())))
             }
             STALE_READ_TAG if !bytes.is_empty() => {
                 let tag = bytes.get_u8();
@@ -321,7 +325,7 @@ impl PeerRequest {
     }
 }
 
-fn put(bytes: &mut BytesMut, tag: u8, message: &impl Message) {
+fn put_tagged_message(bytes: &mut BytesMut, tag: u8, message: &impl Message) {
     bytes.put_u8(tag);
     message.encode(bytes).expect("a growable buffer cannot run out of capacity");
 }
@@ -425,11 +429,20 @@ mod tests {
             PeerRequest::Report,
             PeerRequest::Console(Bytes::from_static(b"{}")),
             PeerRequest::Customers(Bytes::from_static(b"abc")),
-            PeerRequest::Texts(TextsRequest::Store(wire::TextsPiece { size: 7, ..Default::default() })),
-            PeerRequest::Texts(TextsRequest::Read(wire::TextsQuery { length: 7, ..Default::default() })),
-            PeerRequest::Texts(TextsRequest::List(wire::TextsQuery { of_loans: true, ..Default::default() })),
-            PeerRequest::Texts(TextsRequest::Erase(wire::TextsQuery::default())),
-            PeerRequest::Texts(TextsRequest::Names([7; 32], "0f.plain".to_owned())),
+            PeerRequest::Texts(RemittanceTextsRequest::Store(wire::TextsPiece {
+                size: 7,
+                ..Default::default()
+            })),
+            PeerRequest::Texts(RemittanceTextsRequest::Read(wire::TextsQuery {
+                length: 7,
+                ..Default::default()
+            })),
+            PeerRequest::Texts(RemittanceTextsRequest::List(wire::TextsQuery {
+                of_loans: true,
+                ..Default::default()
+            })),
+            PeerRequest::Texts(RemittanceTextsRequest::Erase(wire::TextsQuery::default())),
+            PeerRequest::Texts(RemittanceTextsRequest::Names([7; 32], "0f.plain".to_owned())),
             PeerRequest::Read(ShardQuery::LoansOf(ids.clone())),
             PeerRequest::Snapshot(wire::PictureRequest { picture: 7, r#move: 3, offset: 9 }),
             PeerRequest::Follow(Bytes::from_static(b"abc")),

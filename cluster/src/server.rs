@@ -9,21 +9,21 @@
 
 use crate::config::Config;
 use crate::directory::{self, Directory, DirectoryMachine, ShardEntry};
-use crate::environment::{ClientListener, Environment};
+use crate::environment::{ClientListener, NodeEnvironment};
 use crate::error::{FatalError, NodeError};
 use crate::gateway::Gateway;
 use crate::gateway::listener::GatewayListener;
 use crate::node::access::NodeAccess;
 use crate::node::backup::is_partially_restored;
-use crate::node::cross_shard_driver::Driver;
-use crate::node::health::{Health, Host};
-use crate::node::identity::Identity;
+use crate::node::cross_shard_driver::CrossShardDriver;
+use crate::node::health::{HealthProbeState, HostResources};
+use crate::node::identity::DataDirectoryIdentity;
 use crate::node::indexes::maintain_indexes;
 use crate::node::log_archive::Archiver;
-use crate::node::payer_texts::{TextStore, catch_up};
+use crate::node::payer_texts::{RemittanceTextStore, catch_up};
 use crate::node::repair::{self, SnapshotFetcher};
-use crate::node::router::Router;
-use crate::node::stale_disk::{self, DiskRecords};
+use crate::node::router::ShardRouter;
+use crate::node::stale_disk::{self, DiskIdentityRecords};
 use crate::node::upgrade::is_too_old;
 use crate::node::{
     NodeContext, certificate_renewal, clock_monitor, customers, disk_space, failed_commands, last_hour,
@@ -77,27 +77,27 @@ const COPY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The outcome of an attempt to start a shard.
-enum StartOutcome {
+enum ShardStartOutcome {
     Yes,
     /// The shard's initial state is not available yet.
     NotYet,
 }
 
 /// The resources needed to start a shard.
-struct Builder {
+struct ShardStarter {
     config: Config,
-    environment: Environment,
+    environment: NodeEnvironment,
     log_writer: LogWriter,
     links: Links,
     inbox: Inbox,
     groups: Groups,
-    router: Router,
+    router: ShardRouter,
 }
 
 impl Node {
     /// Starts a node from its configuration and recovers its persisted state.
     pub async fn start(config: Config) -> Result<Self, NodeError> {
-        let environment = Environment::machine(&config)?;
+        let environment = NodeEnvironment::from_host_machine(&config)?;
         Self::start_in(environment, config).await
     }
 
@@ -105,17 +105,20 @@ impl Node {
     ///
     /// The future is boxed, as in [`Self::stop`]; otherwise the entire node would be compiled again in every
     /// program that starts one.
-    pub fn start_in(environment: Environment, config: Config) -> BoxFuture<'static, Result<Self, NodeError>> {
+    pub fn start_in(
+        environment: NodeEnvironment,
+        config: Config,
+    ) -> BoxFuture<'static, Result<Self, NodeError>> {
         Box::pin(Self::open(environment, config))
     }
 
-    async fn open(environment: Environment, config: Config) -> Result<Self, NodeError> {
+    async fn open(environment: NodeEnvironment, config: Config) -> Result<Self, NodeError> {
         #[cfg(feature = "planted-failures")]
         failed_commands::inject_failures();
         let error = |reason: String| NodeError::Config { file: "configuration".to_owned(), reason };
         let cluster = config.cluster_id().map_err(error)?;
         let node = config.node_id();
-        let credentials = config.pem()?.map(Credentials::new).transpose()?;
+        let credentials = config.read_tls_credentials()?.map(Credentials::new).transpose()?;
         if is_partially_restored(&*environment.disk) {
             let reason =
                 "the data directory holds a partially restored backup: run fen cluster restore again";
@@ -124,33 +127,38 @@ impl Node {
         let security = credentials.clone().map_or(Security::Plain, Security::Mutual);
         let log_writer = open_log(&environment, &config, cluster).await?;
         let (failed, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
-        let records = Arc::new(DiskRecords::new(Identity::open(&*environment.disk)?, log_writer.witness()));
+        let records = Arc::new(DiskIdentityRecords::new(
+            DataDirectoryIdentity::open(&*environment.disk)?,
+            log_writer.witness(),
+        ));
         let peer_versions = PeerVersions::new(environment.release)
             .with_identity(records.incarnation())
             .with_disk_history(records.clone());
         let links = Links::over(environment.wire.clone(), cluster, node, security.clone())
             .with_peer_versions(peer_versions.clone());
         let (machine, changes) =
-            DirectoryMachine::open(environment.disk.clone(), Path::new(directory::SUBDIRECTORY))?;
+            DirectoryMachine::open(environment.disk.clone(), Path::new(directory::DIRECTORY_STATE_DIR))?;
         if let Some(reason) = is_too_old(environment.release, &changes.borrow()) {
             return Err(NodeError::Data(reason));
         }
-        let router = Router::new(node, links.clone(), changes.clone(), environment.clock.clone());
-        router.texts.get_or_init(|| TextStore::new(environment.disk.clone(), environment.executor.clone()));
+        let router = ShardRouter::new(node, links.clone(), changes.clone(), environment.clock.clone());
+        router
+            .texts
+            .get_or_init(|| RemittanceTextStore::new(environment.disk.clone(), environment.executor.clone()));
         let inbox =
             Inbox::new(environment.disk.clone(), Path::new("incoming"), environment.executor.clone())?;
         let groups = Groups::new(inbox.clone(), Arc::new(router.clone()));
         // Shards take their timestamps from the clock that is compared with the peers' clocks.
-        let environment = Environment { clock: Arc::new(router.clocks().clone()), ..environment };
+        let environment = NodeEnvironment { clock: Arc::new(router.clocks().clone()), ..environment };
         let machine = machine.with_log_time(router.clocks().log_time().clone());
-        let builder = Builder { config, environment, log_writer, links, inbox, groups, router };
+        let builder = ShardStarter { config, environment, log_writer, links, inbox, groups, router };
         let (wire, address) = (&*builder.environment.wire, builder.config.peer_address);
         let listener =
             Listener::bind_on(wire, address, cluster, node, security).await?.with_versions(peer_versions);
         let peer_listener = builder.start_directory(machine, listener).await?;
         let machine = match builder.environment.listener {
             ClientListener::Network => {
-                Some(Host { data: builder.config.data.clone(), credentials: credentials.clone() })
+                Some(HostResources { data: builder.config.data.clone(), credentials: credentials.clone() })
             }
             ClientListener::InProcess => None,
         };
@@ -159,7 +167,7 @@ impl Node {
             node,
             router: builder.router.clone(),
             cluster: format!("{:032x}", cluster.0),
-            health: Health::of(machine),
+            health: HealthProbeState::of(machine),
             archiver: archiver.clone(),
             access,
             logins: Arc::default(),
@@ -169,7 +177,7 @@ impl Node {
             restart: tokio::sync::Notify::new(),
             config_file: OnceLock::new(),
         });
-        context.router.recent().attach(&context);
+        context.router.recent_activity().attach(&context);
         let sites = standby::start(context.router.clone(), &builder.environment, cluster.0).await;
         let gateway = Gateway::new(context.clone());
         let client_listener = match builder.environment.listener {
@@ -182,15 +190,20 @@ impl Node {
         let settings = watch::Sender::new(builder.config.clone());
         let (router, certificate_task) = (
             builder.router.clone(),
-            certificate_renewal::watch(settings.subscribe(), credentials, builder.router.clone()),
+            certificate_renewal::watch_certificate_files(
+                settings.subscribe(),
+                credentials,
+                builder.router.clone(),
+            ),
         );
-        let disk_full_task = disk_space::watch(router.clone(), disk_space.clone());
-        let failed_commands_task = failed_commands::watch(context.clone());
+        let disk_full_task = disk_space::yield_leadership_when_disk_full(router.clone(), disk_space.clone());
+        let failed_commands_task = failed_commands::report_failed_commands(context.clone());
         // Without a client listener, no history is sampled.
         let sampled_context = client_listener.as_ref().map(|_| context.clone());
         let (stale_tx, stale) = watch::channel(None);
         let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
-        let stale_disk_task = stale_disk::watch(records, executor, (links, router.clone()), stale_tx);
+        let stale_disk_task =
+            stale_disk::watch_for_stale_disks(records, executor, (links, router.clone()), stale_tx);
         let config = builder.config.clone();
         let background_tasks = tokio::spawn(async move {
             let periodic_tasks = run_periodic_tasks(router, config, archiver, sampled_context);
@@ -261,7 +274,7 @@ impl Node {
     }
 
     /// Waits until the node fails fatally, and returns the reason.
-    pub async fn failed(&self) -> String {
+    pub async fn wait_for_fatal_error(&self) -> String {
         self.fatal_error().await.to_string()
     }
 
@@ -315,7 +328,7 @@ impl Node {
     }
 }
 
-impl Builder {
+impl ShardStarter {
     /// Creates the log archiver, if an archive is configured.
     fn archiver(&self, cluster: ClusterId) -> Option<Archiver> {
         let archive = self.config.archive.as_ref().zip(self.environment.archive.clone());
@@ -342,7 +355,7 @@ impl Builder {
             log_writer: &self.log_writer,
             links: self.links.clone(),
             inbox: self.inbox.clone(),
-            timing: self.config.tempo(),
+            timing: self.config.raft_timing(),
             replay_bytes_max: self.config.limits.replay_mb << 20,
             retained_entries: self.config.limits.kept_entries,
         }
@@ -409,8 +422,8 @@ impl Builder {
                     self.stop_shard(&proposer).await;
                 }
                 match Box::pin(self.start_shard(shard, &directory)).await {
-                    Ok(StartOutcome::Yes) => {}
-                    Ok(StartOutcome::NotYet) => retry_after = Some(COPY_RETRY_INTERVAL),
+                    Ok(ShardStartOutcome::Yes) => {}
+                    Ok(ShardStartOutcome::NotYet) => retry_after = Some(COPY_RETRY_INTERVAL),
                     Err(error) => {
                         tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
@@ -437,7 +450,7 @@ impl Builder {
 
     async fn stop_shard(&self, proposer: &Proposer) {
         let group = proposer.group().id();
-        self.router.remove(group);
+        self.router.stop_serving_shard(group);
         self.groups.remove(group);
         proposer.group().stop().await;
     }
@@ -460,7 +473,7 @@ impl Builder {
         };
         let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
         let (has_any, is_initialized) = {
-            let store = shard_dir.store()?;
+            let store = shard_dir.open_checkpoint_store()?;
             (store.generation() > 0, read_meta(store.header())?.position.is_some())
         };
         let (at_least, mark) = if self.makes_final_copy(shard, directory) {
@@ -495,10 +508,10 @@ impl Builder {
         &self,
         shard: &ShardEntry,
         directory: &Directory,
-    ) -> Result<StartOutcome, NodeError> {
+    ) -> Result<ShardStartOutcome, NodeError> {
         let id = GroupId(shard.group);
         if !self.ensure_copy(shard, directory).await? {
-            return Ok(StartOutcome::NotYet);
+            return Ok(ShardStartOutcome::NotYet);
         }
         let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
         let shard_path = shard_dir(shard.group);
@@ -532,7 +545,7 @@ impl Builder {
             .with_log_time(log_time);
         let failures = self.router.failures().for_shard(shard.group);
         let machine = machine.with_failures(failures.clone());
-        let (next_expiry, board) = (machine.next_expiry(), machine.board());
+        let (next_expiry, board) = (machine.next_expiry(), machine.shared_outcome_board());
         let group = ReplicationGroup::start(&self.group_context(), id, machine).await?;
         self.groups.add(group.clone());
         let rank = shard.founders.iter().position(|founder| *founder == self.config.node);
@@ -550,18 +563,18 @@ impl Builder {
         let files = (self.log_writer.disk_space().clone(), lookup);
         let proposer = Proposer::start(group, next_expiry, board.clone(), node_environment, files)
             .with_failures(failures);
-        self.router.add(id, proposer.clone());
+        self.router.start_serving_shard(id, proposer.clone());
         tokio::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
         tokio::spawn(repair::scrub(self.router.clone(), proposer.clone()));
-        Driver::start(self.router.clone(), proposer, board);
-        Ok(StartOutcome::Yes)
+        CrossShardDriver::start(self.router.clone(), proposer, board);
+        Ok(ShardStartOutcome::Yes)
     }
 }
 
 /// Runs reconciliation, archiving, monitoring and catch-up until the node stops. Metrics history and customer
 /// catch-up run only with a `sampled_context`.
 async fn run_periodic_tasks(
-    router: Router,
+    router: ShardRouter,
     config: Config,
     archiver: Option<Archiver>,
     sampled_context: Option<Arc<NodeContext>>,
@@ -570,8 +583,8 @@ async fn run_periodic_tasks(
         let reconciler = reconciler::run(router.clone(), router.plan(), config.balancer);
         tokio::join!(
             reconciler,
-            zone::report(router.clone(), config.zone),
-            security_courier::run(router.clone())
+            zone::report_node_zone(router.clone(), config.zone),
+            security_courier::run_outbox_delivery(router.clone())
         );
     };
     let archiving = async {
@@ -581,13 +594,19 @@ async fn run_periodic_tasks(
     };
     let sampling = async {
         if let Some(context) = sampled_context {
-            tokio::join!(last_hour::sample_loop(context.clone()), customers::run(context));
+            tokio::join!(
+                last_hour::sample_loop(context.clone()),
+                customers::maintain_keys_and_local_file(context)
+            );
         }
     };
-    let (texts, log_notice_task) = (catch_up::run(router.clone()), log_notices::watch(router.clone()));
+    let (texts, log_notice_task) = (
+        catch_up::sync_remittance_texts(router.clone()),
+        log_notices::log_leader_and_peer_changes(router.clone()),
+    );
     tokio::join!(
         reconciliation,
-        clock_monitor::watch(router.clone()),
+        clock_monitor::monitor_clock_skew(router.clone()),
         log_notice_task,
         sampling,
         texts,
@@ -597,7 +616,7 @@ async fn run_periodic_tasks(
 
 /// Opens the node's log and recovers the entries of all its groups.
 async fn open_log(
-    environment: &Environment,
+    environment: &NodeEnvironment,
     config: &Config,
     cluster: ClusterId,
 ) -> Result<LogWriter, NodeError> {

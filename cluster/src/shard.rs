@@ -39,6 +39,6 @@ pub(crate) mod snapshot;
 pub(crate) mod tally;
 
 pub use machine::ShardMachine;
-pub(crate) use machine::followed::set_followed;
-pub(crate) use machine::{TIME_PAGE, log_time_in, read_books, read_meta, shard_dir};
+pub(crate) use machine::followed::set_last_followed_index;
+pub(crate) use machine::{TIME_PAGE, log_time_in, read_meta, restore_ledger, shard_dir};
 pub(crate) use meta::set_meta;

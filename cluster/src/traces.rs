@@ -1,7 +1,7 @@
 //! `OpenTelemetry` spans for the work that a node does for a call: the call itself, and each group queried,
 //! with its leader.
 //!
-//! The spans have their own target ([`TARGET`]), to which `fen start --traces` subscribes. Without a
+//! The spans have their own target ([`TRACING_TARGET`]), to which `fen start --traces` subscribes. Without a
 //! subscriber, a span costs one flag check. Spans contain names, locations and outcomes, but no customer
 //! data. With the `traces` feature, a call continues the caller's trace from the `traceparent` header. Not
 //! traced, by design: the work of a leader on another node, which is covered by metrics.
@@ -13,11 +13,11 @@ use tracing::Span;
 use tracing::field::Empty;
 
 /// The target of all spans.
-pub const TARGET: &str = "fen_traces";
+pub const TRACING_TARGET: &str = "fen_traces";
 
 /// Creates the span for a client call.
 pub(crate) fn call_span(call: &str, headers: &HeaderMap) -> Span {
-    let span = tracing::info_span!(target: TARGET, "call", otel.name = call, otel.kind = "server", outcome = Empty, otel.status_code = Empty);
+    let span = tracing::info_span!(target: TRACING_TARGET, "call", otel.name = call, otel.kind = "server", outcome = Empty, otel.status_code = Empty);
     link_to_parent(&span, headers);
     span
 }
@@ -32,7 +32,7 @@ pub(crate) fn record_outcome(call: &Span, outcome: &'static str) {
 
 /// Creates the span for a request to a group's leader, local or remote.
 pub(crate) fn group_span(group: GroupId) -> Span {
-    tracing::info_span!(target: TARGET, "ask", otel.name = %name(group.0), otel.kind = "client", leader = Empty)
+    tracing::info_span!(target: TRACING_TARGET, "ask", otel.name = %name(group.0), otel.kind = "client", leader = Empty)
 }
 
 /// Records which leader served the current request.

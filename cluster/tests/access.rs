@@ -6,8 +6,8 @@ use crate::test_cluster;
 
 use fen_access::access::{AccessCommand, Scope};
 use fen_access::audit::AuditQuery;
-use fen_access::issue::request;
-use fen_access::request::{AccessReply, Request};
+use fen_access::issue::generate_key_and_csr;
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Proposal, Role};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
 use fen_book::non_money::Applied;
@@ -31,7 +31,7 @@ pub(crate) fn client(test_cluster: &TestCluster, ca: &CertificateAuthority, name
 /// Returns a client with a certificate for this name, for the nodes at these addresses.
 fn client_of(addresses: &[String], ca: &CertificateAuthority, name: &str) -> Client {
     let principal = parse_principal(name);
-    let (key, signing_request) = request(&principal).unwrap();
+    let (key, signing_request) = generate_key_and_csr(&principal).unwrap();
     let names = (&*principal.to_string(), &*principal.uri());
     let certificate = ca.sign_request(&signing_request, names, 1).unwrap();
     let security = ClientSecurity {
@@ -44,7 +44,10 @@ fn client_of(addresses: &[String], ca: &CertificateAuthority, name: &str) -> Cli
     Client::new(addresses, options).unwrap()
 }
 
-pub(crate) async fn access_request(client: &Client, request: Request) -> Result<AccessReply, String> {
+pub(crate) async fn access_request(
+    client: &Client,
+    request: AccessControlRequest,
+) -> Result<AccessReply, String> {
     match client.access(&serde_json::to_string(&request).unwrap()).await {
         Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
         Err(ClientError::Refused(reason)) => Err(reason),
@@ -52,8 +55,13 @@ pub(crate) async fn access_request(client: &Client, request: Request) -> Result<
     }
 }
 
-pub(crate) fn grant(name: &str, role: Role, scope: Scope) -> Request {
-    Request::Order(AccessCommand::Grant { principal: parse_principal(name), role, scope, person: None })
+pub(crate) fn grant(name: &str, role: Role, scope: Scope) -> AccessControlRequest {
+    AccessControlRequest::Order(AccessCommand::Grant {
+        principal: parse_principal(name),
+        role,
+        scope,
+        person: None,
+    })
 }
 
 async fn expect_rejection<T: std::fmt::Debug>(call: impl Future<Output = Result<T, ClientError>>) -> String {
@@ -64,14 +72,15 @@ async fn expect_rejection<T: std::fmt::Debug>(call: impl Future<Output = Result<
 }
 
 async fn proposals(client: &Client) -> Vec<Proposal> {
-    let Ok(AccessReply::Proposals(proposals)) = access_request(client, Request::Proposals).await else {
+    let Ok(AccessReply::Proposals(proposals)) = access_request(client, AccessControlRequest::Proposals).await
+    else {
         panic!("no proposals")
     };
     proposals.into_iter().map(|view| view.proposal).collect()
 }
 
 async fn approve(client: &Client, proposal: &Proposal) -> Result<String, String> {
-    let request = Request::Release { id: proposal.id, hash: proposal.hash() };
+    let request = AccessControlRequest::Release { id: proposal.id, hash: proposal.hash() };
     let reply = access_request(client, request).await?;
     let AccessReply::Done { text } = reply else { panic!("{reply:?}") };
     Ok(text)
@@ -82,7 +91,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let ca = CertificateAuthority::create().unwrap();
     let test_cluster = TestCluster::bootstrap(1, Some(&ca)).await;
     let anna: AccountId = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     assert_eq!(test_cluster.client.status().await.unwrap().access, "open");
     let [sun, wu, teller, supervisor, unknown_user] =
         ["sun", "wu", "clerk-1", "chief", "stranger"].map(|name| client(&test_cluster, &ca, name));
@@ -100,8 +109,13 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     }
     // In audit-only mode, every caller is still allowed.
     assert_eq!(post(&unknown_user, pay(1, BANK, anna, 10)).await, CreateTransferStatus::Created);
-    assert!(access_request(&teller, Request::Close).await.unwrap_err().contains("not a security officer"));
-    access_request(&sun, Request::Close).await.unwrap();
+    assert!(
+        access_request(&teller, AccessControlRequest::Close)
+            .await
+            .unwrap_err()
+            .contains("not a security officer")
+    );
+    access_request(&sun, AccessControlRequest::Close).await.unwrap();
     let enforced = async {
         while test_cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -178,12 +192,15 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     for config in &test_cluster.configs {
         let auditor = client_of(&[config.client_address.to_string()], &ca, "auditor");
         let query = AuditQuery { who: "person/stranger".into(), ..AuditQuery::default() };
-        let reply = access_request(&auditor, Request::Audit(query)).await.unwrap();
+        let reply = access_request(&auditor, AccessControlRequest::Audit(query)).await.unwrap();
         let AccessReply::Audit(reply) = reply else { panic!("{reply:?}") };
         lines.extend(reply);
     }
     assert!(lines.iter().any(|line| line.op == "create_transfers" && line.ended == "refused"), "{lines:?}");
     assert!(
-        access_request(&teller, Request::Audit(AuditQuery::default())).await.unwrap_err().contains("auditor")
+        access_request(&teller, AccessControlRequest::Audit(AuditQuery::default()))
+            .await
+            .unwrap_err()
+            .contains("auditor")
     );
 }

@@ -8,8 +8,8 @@ use crate::test_cluster;
 
 use fen_api::{Client, wire};
 use fen_book::{CreateTransferStatus as Status, Transfer};
-use fen_cluster::backup::{self, Progress, RestorableSpan, RestorePoint};
-use fen_cluster::{ArchiveConfig, Config, Limits};
+use fen_cluster::backup::{self, BackupProgress, RestorableSpan, RestorePoint};
+use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -18,7 +18,7 @@ use test_cluster::{BANK, TestCluster, customer, pay};
 
 const CUSTOMERS: u64 = 40;
 /// Payments per call.
-const BATCH: u64 = 5;
+const PAYMENTS_PER_CALL: u64 = 5;
 /// Minimum number of payments between two restore points.
 const PAYMENTS_BETWEEN_POINTS: u64 = 100;
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -27,7 +27,7 @@ fn now() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap()
 }
 
-fn ignore_progress(_progress: Progress) {}
+fn ignore_progress(_progress: BackupProgress) {}
 
 /// Returns the payment with this number, between customers on any two shards.
 fn payment(number: u64) -> Transfer {
@@ -37,19 +37,19 @@ fn payment(number: u64) -> Transfer {
 }
 
 /// A call: its first payment number, its send time and its response time.
-type Call = (u64, u64, u64);
+type TimedPaymentCall = (u64, u64, u64);
 
 #[derive(Default)]
-struct Load {
+struct PaymentLoadState {
     stop: AtomicBool,
     next: AtomicU64,
-    calls: Mutex<Vec<Call>>,
+    calls: Mutex<Vec<TimedPaymentCall>>,
 }
 
-async fn send_payments(client: Client, load: Arc<Load>) {
+async fn send_payments(client: Client, load: Arc<PaymentLoadState>) {
     while !load.stop.load(Ordering::Relaxed) {
-        let first = load.next.fetch_add(BATCH, Ordering::Relaxed);
-        let batch: Vec<Transfer> = (first..first + BATCH).map(payment).collect();
+        let first = load.next.fetch_add(PAYMENTS_PER_CALL, Ordering::Relaxed);
+        let batch: Vec<Transfer> = (first..first + PAYMENTS_PER_CALL).map(payment).collect();
         let sent_at = now();
         for outcome in client.create_transfers(&batch).await.unwrap() {
             assert!(matches!(outcome.status, Status::Created | Status::Exists), "{:?}", outcome.status);
@@ -69,9 +69,9 @@ async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool)
 }
 
 /// Waits for some more payments and returns the current time.
-async fn wait_for_payments(load: &Load) -> u64 {
+async fn wait_for_payments(load: &PaymentLoadState) -> u64 {
     let calls = || u64::try_from(load.calls.lock().unwrap().len()).unwrap();
-    let enough = calls() + PAYMENTS_BETWEEN_POINTS / BATCH;
+    let enough = calls() + PAYMENTS_BETWEEN_POINTS / PAYMENTS_PER_CALL;
     wait_until("payments should continue", async || calls() >= enough).await;
     now()
 }
@@ -96,7 +96,7 @@ async fn bootstrap(archive: &Path) -> TestCluster {
         }
     };
     // Forces frequent checkpoints and log purges.
-    let limits = Limits { replay_mb: 1, kept_entries: 1, ..Limits::default() };
+    let limits = NodeResourceLimits { replay_mb: 1, kept_entries: 1, ..NodeResourceLimits::default() };
     let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits, archived).await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
         id: config.node,
@@ -117,19 +117,27 @@ async fn restore_cluster_at(backups: &Path, restore_point: &RestorePoint) -> Tes
             backup::restore_until(backups, (None, restore_point), configs, None, &ignore_progress).unwrap();
         assert_eq!((restored.shards, &restored.nodes[..]), (2, &[1, 2, 3][..]));
     };
-    TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), restore).await
+    TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), restore).await
 }
 
-async fn check(test_cluster: &TestCluster, restore_point: u64, calls: &[Call]) {
+async fn assert_restored_payments(
+    test_cluster: &TestCluster,
+    restore_point: u64,
+    calls: &[TimedPaymentCall],
+) {
     assert_consistent(&test_cluster.client).await;
-    let ids: Vec<_> =
-        calls.iter().flat_map(|(first, ..)| *first..first + BATCH).map(|number| payment(number).id).collect();
+    let ids: Vec<_> = calls
+        .iter()
+        .flat_map(|(first, ..)| *first..first + PAYMENTS_PER_CALL)
+        .map(|number| payment(number).id)
+        .collect();
     let mut all_found = Vec::new();
     for chunk in ids.chunks(1_000) {
         all_found.extend(test_cluster.client.lookup_transfers(chunk).await.unwrap());
     }
     assert_eq!(all_found.len(), ids.len());
-    for ((_, sent_at, acked_at), found) in calls.iter().zip(all_found.chunks(usize::try_from(BATCH).unwrap()))
+    for ((_, sent_at, acked_at), found) in
+        calls.iter().zip(all_found.chunks(usize::try_from(PAYMENTS_PER_CALL).unwrap()))
     {
         if *acked_at < restore_point {
             assert!(
@@ -152,16 +160,16 @@ async fn point_in_time_restore_is_consistent() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut test_cluster = bootstrap(archive.path()).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000_000);
     test_cluster.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
 
-    let load = Arc::new(Load::default());
+    let load = Arc::new(PaymentLoadState::default());
     let payers: Vec<_> =
         (0..3).map(|_| tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()))).collect();
     wait_for_payments(&load).await;
     let before = now();
-    backup::take(&test_cluster.client, backups.path(), false, &ignore_progress).await.unwrap();
+    backup::take_backup(&test_cluster.client, backups.path(), false, &ignore_progress).await.unwrap();
     let mut restore_points = vec![wait_for_payments(&load).await];
     let leader = test_cluster.leader_of(1).unwrap();
     test_cluster.kill(leader);
@@ -175,13 +183,14 @@ async fn point_in_time_restore_is_consistent() {
     }
     let calls = load.calls.lock().unwrap().clone();
 
-    let (last, span) =
-        (restore_points[2], |removes| backup::span(backups.path(), archive.path(), removes).unwrap());
+    let (last, span) = (restore_points[2], |removes| {
+        backup::find_restorable_span(backups.path(), archive.path(), removes).unwrap()
+    });
     wait_until("the logs should be archived", async || span(false).ranges[0].1 > last).await;
     let RestorableSpan { ranges: spans, corrupt, .. } = span(true);
     assert!(spans.len() == 1 && spans[0].0 > before && corrupt.is_empty(), "{spans:?} {corrupt:?}");
     // An unmounted directory is an error, not an empty archive.
-    let unmounted = backup::span(backups.path(), &archive.path().join("away"), false);
+    let unmounted = backup::find_restorable_span(backups.path(), &archive.path().join("away"), false);
     assert!(matches!(unmounted, Err(backup::BackupError::File { .. })), "{unmounted:?}");
     // Times before the backup or in the future cannot be restored.
     let at = |nanoseconds| RestorePoint { nanoseconds, archive: archive.path().to_owned() };
@@ -202,6 +211,6 @@ async fn point_in_time_restore_is_consistent() {
 
     for restore_point in restore_points {
         let restored_cluster = restore_cluster_at(backups.path(), &at(restore_point)).await;
-        check(&restored_cluster, restore_point, &calls).await;
+        assert_restored_payments(&restored_cluster, restore_point, &calls).await;
     }
 }

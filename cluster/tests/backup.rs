@@ -7,8 +7,8 @@ use crate::test_cluster;
 
 use fen_api::Client;
 use fen_book::{CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags};
-use fen_cluster::backup::{self, BackupError, Progress};
-use fen_cluster::{Config, Limits};
+use fen_cluster::backup::{self, BackupError, BackupProgress};
+use fen_cluster::{Config, NodeResourceLimits};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,11 +20,11 @@ use tokio::task::JoinHandle;
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 40;
 /// Payments per call. The total is capped so that a slow machine does not have to resend too many.
-const BATCH: u64 = 10;
+const PAYMENTS_PER_CALL: u64 = 10;
 const PAYMENTS_MAX: u64 = 4_000;
 
-fn limits() -> Limits {
-    Limits { replay_mb: 1, ..Limits::default() }
+fn limits() -> NodeResourceLimits {
+    NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() }
 }
 
 /// Returns the payment with this number, between customers on any two shards. Every seventh is a pending
@@ -40,21 +40,21 @@ fn payment(number: u64) -> Transfer {
 }
 
 /// State and results shared by the paying tasks.
-struct Load {
+struct PaymentLoadState {
     stop: AtomicBool,
     /// All payments below this number may have been sent.
     sent: AtomicU64,
     acknowledged: Mutex<Vec<u64>>,
 }
 
-async fn send_payments(client: Client, load: Arc<Load>) {
+async fn send_payments(client: Client, load: Arc<PaymentLoadState>) {
     while !load.stop.load(Ordering::Relaxed) && load.sent.load(Ordering::Relaxed) < PAYMENTS_MAX {
-        let first = load.sent.fetch_add(BATCH, Ordering::Relaxed);
-        let batch: Vec<Transfer> = (first..first + BATCH).map(payment).collect();
+        let first = load.sent.fetch_add(PAYMENTS_PER_CALL, Ordering::Relaxed);
+        let batch: Vec<Transfer> = (first..first + PAYMENTS_PER_CALL).map(payment).collect();
         for outcome in client.create_transfers(&batch).await.unwrap() {
             assert!(matches!(outcome.status, Status::Created | Status::Exists), "{:?}", outcome.status);
         }
-        load.acknowledged.lock().unwrap().extend(first..first + BATCH);
+        load.acknowledged.lock().unwrap().extend(first..first + PAYMENTS_PER_CALL);
     }
 }
 
@@ -77,7 +77,7 @@ async fn take_until_directory_is_shared(
     keys: impl Fn() -> (backup::BackupDirectory, backup::BackupDirectory),
 ) {
     let take = async |directory: backup::BackupDirectory, reads_all: bool| {
-        let (name, _) = backup::take(client, directory, reads_all, &|_progress| {}).await.unwrap();
+        let (name, _) = backup::take_backup(client, directory, reads_all, &|_progress| {}).await.unwrap();
         let manifest: serde_json::Value =
             serde_json::from_slice(&std::fs::read(path.join(name)).unwrap()).unwrap();
         manifest["directory"].as_str().unwrap().to_owned()
@@ -108,7 +108,7 @@ async fn assert_consistent(client: &Client) {
     tokio::time::timeout(Duration::from_mins(2), consistent).await.expect("verification should pass");
 }
 
-fn restore(directory: &Path, configs: &mut [Config]) -> Result<backup::Restored, BackupError> {
+fn restore(directory: &Path, configs: &mut [Config]) -> Result<backup::RestoreOutcome, BackupError> {
     backup::restore(directory, None, configs, None, &|_progress| {})
 }
 
@@ -116,15 +116,15 @@ fn restore(directory: &Path, configs: &mut [Config]) -> Result<backup::Restored,
 async fn backup_under_load_is_consistent_and_restorable() {
     let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits()).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     // These accounts never change, so their pages are fetched only once.
     let idle: Vec<_> = (1_000..5_000).map(customer).collect();
-    test_cluster.open(&idle).await;
+    test_cluster.open_accounts(&idle).await;
     let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000_000);
     let funds: Vec<Transfer> = (1..=CUSTOMERS).map(fund).collect();
     test_cluster.client.create_transfers(&funds).await.unwrap();
 
-    let load = Arc::new(Load {
+    let load = Arc::new(PaymentLoadState {
         stop: AtomicBool::new(false),
         sent: AtomicU64::new(0),
         acknowledged: Mutex::default(),
@@ -132,16 +132,18 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let payers: Vec<_> =
         (0..4).map(|_| tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()))).collect();
     let directory = tempfile::tempdir().unwrap();
-    let ignore_progress = |_progress: Progress| {};
+    let ignore_progress = |_progress: BackupProgress| {};
     let (first, full_progress) =
-        backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
+        backup::take_backup(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
     while load.acknowledged.lock().unwrap().is_empty() && !payers.iter().all(JoinHandle::is_finished) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     let acknowledged = load.acknowledged.lock().unwrap().clone();
     assert!(!acknowledged.is_empty(), "some payments should have been acknowledged");
     let report =
-        backup::take_checked(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
+        backup::take_and_verify_backup(&test_cluster.client, directory.path(), true, &ignore_progress)
+            .await
+            .unwrap();
     assert!(report.is_checked && report.errors.is_empty(), "{report:?}");
     let (last, incremental_progress) = (report.name, report.progress);
     // The ledger is verified while payments continue.
@@ -199,10 +201,10 @@ async fn backup_under_load_is_consistent_and_restorable() {
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     let test_cluster = TestCluster::bootstrap_with(1, None, &limits()).await;
-    test_cluster.open(&[BANK, customer(1)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
     let directory = tempfile::tempdir().unwrap();
-    let ignore_progress = |_progress: Progress| {};
-    backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
+    let ignore_progress = |_progress: BackupProgress| {};
+    backup::take_backup(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
     let pages = directory.path().join("pages");
     let subdirectory = std::fs::read_dir(pages).unwrap().next().unwrap().unwrap().path();
     let page = std::fs::read_dir(subdirectory).unwrap().next().unwrap().unwrap().path();
@@ -227,7 +229,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     let start_error = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
     assert!(start_error.contains("a partially restored backup"), "{start_error}");
     let (_, progress) =
-        backup::take(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
+        backup::take_backup(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0);
     restore(directory.path(), &mut configs).unwrap();
 
@@ -239,13 +241,14 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     };
     let encrypted = || encrypted_with(&[&key]);
     let (_, progress) =
-        backup::take(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
+        backup::take_backup(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
     assert!(progress.bytes_fetched > 0, "existing plaintext files must also be encrypted");
-    backup::take(&test_cluster.client, encrypted(), true, &ignore_progress).await.unwrap();
+    backup::take_backup(&test_cluster.client, encrypted(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("sealed");
     assert!(restore(directory.path(), &mut configs).unwrap_err().to_string().contains("--key"));
-    let error =
-        backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap_err();
+    let error = backup::take_backup(&test_cluster.client, directory.path(), false, &ignore_progress)
+        .await
+        .unwrap_err();
     assert!(error.to_string().contains("are encrypted"), "{error}");
     backup::restore(encrypted(), None, &configs, None, &ignore_progress).unwrap();
 
@@ -255,16 +258,18 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
         (encrypted_with(&[&key, &newer]), both())
     })
     .await;
-    let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress)
+    let error = backup::take_backup(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress)
         .await
         .unwrap_err();
     assert!(error.to_string().contains("with a different key"), "{error}");
-    backup::take(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
+    backup::take_backup(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("newer");
     backup::restore(encrypted_with(&[&newer]), None, &configs, None, &ignore_progress).unwrap();
     // A new backup is restorable even if the directory holds files encrypted with a lost key.
     std::fs::remove_dir_all(directory.path().join("contents")).unwrap();
-    backup::take(&test_cluster.client, encrypted_with(&[&newest]), false, &ignore_progress).await.unwrap();
+    backup::take_backup(&test_cluster.client, encrypted_with(&[&newest]), false, &ignore_progress)
+        .await
+        .unwrap();
     configs[0].data = target.path().join("newest");
     backup::restore(encrypted_with(&[&newest]), None, &configs, None, &ignore_progress).unwrap();
 }
@@ -274,7 +279,7 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     let test_cluster = TestCluster::bootstrap_with(1, None, &limits()).await;
     let directory = tempfile::tempdir().unwrap();
     let take = async |reads_all| {
-        backup::take_checked(&test_cluster.client, directory.path(), reads_all, &|_progress| {})
+        backup::take_and_verify_backup(&test_cluster.client, directory.path(), reads_all, &|_progress| {})
             .await
             .unwrap()
     };
@@ -286,7 +291,7 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     };
     let first = directory.path().join(take(false).await.name);
     let first_contents = files("contents");
-    test_cluster.open(&[BANK, customer(1)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
     for file in &first_contents {
         std::fs::write(file, vec![0; std::fs::read(file).unwrap().len()]).unwrap();
     }
@@ -317,7 +322,7 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_reports_unmounted_archive_disk() {
     let test_cluster = TestCluster::bootstrap(1, None).await;
-    test_cluster.open(&[BANK, customer(1)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
     let client = &test_cluster.client;
     let payments: Vec<Transfer> = (1..=66_000).map(|id| pay(id, BANK, customer(1), 1)).collect();
     for batch in payments.chunks(fen_book::EVENTS_MAX) {
@@ -339,7 +344,7 @@ async fn backup_reports_unmounted_archive_disk() {
             std::fs::rename(journal.join(from), journal.join(to)).unwrap();
         }
     };
-    let (directory, ignore_progress) = (tempfile::tempdir().unwrap(), |_progress: Progress| {});
+    let (directory, ignore_progress) = (tempfile::tempdir().unwrap(), |_progress: BackupProgress| {});
     // A replica that still has the file open would serve it to the others' scrub, which repairs their copies.
     // An unmounted disk serves nothing, so empty the files too.
     rename("archive", "away");
@@ -351,11 +356,11 @@ async fn backup_reports_unmounted_archive_disk() {
         std::fs::write(path, b"").unwrap();
     }
     let error =
-        backup::take(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
+        backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap_err().to_string();
     assert!(error.contains("shard 1 on node") && error.contains("check that it is available"), "{error}");
     for (bytes, path) in &files {
         std::fs::write(path, bytes).unwrap();
     }
     rename("away", "archive");
-    backup::take(client, directory.path(), false, &ignore_progress).await.unwrap();
+    backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
 }

@@ -8,7 +8,7 @@ use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_book::{
     AccountFilter, AccountId, CreateTransferStatus, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_net::CertificateAuthority;
 use fen_store::disk::MemoryDisk;
 use fen_store::segment::{SegmentHash, parse_file_name};
@@ -33,7 +33,7 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 async fn balances_survive_failovers_and_full_restart() {
     let mut test_cluster = TestCluster::bootstrap(1, None).await;
     let (anna, baker) = (customer(1), customer(2));
-    test_cluster.open(&[BANK, anna, baker]).await;
+    test_cluster.open_accounts(&[BANK, anna, baker]).await;
     let mut id = 0;
     for round in 0..3_u128 {
         for _payment in 0..10 {
@@ -77,7 +77,7 @@ async fn balances_survive_failovers_and_full_restart() {
 async fn trial_balance_includes_every_acknowledged_payment() {
     let mut test_cluster = TestCluster::bootstrap(1, None).await;
     let anna = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     for id in 1..=60_u128 {
         if id == 40 {
             let leader = test_cluster.leader_of(1).unwrap();
@@ -93,7 +93,7 @@ async fn trial_balance_includes_every_acknowledged_payment() {
 async fn batched_clients_each_get_their_own_result() {
     let test_cluster = TestCluster::bootstrap(1, None).await;
     let customers: Vec<AccountId> = (1..=32).map(customer).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     let mut tasks = Vec::new();
     for (number, id) in (1_u128..).zip(customers.clone()) {
         let client = test_cluster.client.clone();
@@ -121,7 +121,7 @@ async fn batches_are_split_by_shard_under_mutual_tls() {
     let authority = CertificateAuthority::create().unwrap();
     let test_cluster = TestCluster::bootstrap(4, Some(&authority)).await;
     let customers: Vec<AccountId> = (1..=40).map(customer).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     let salaries: Vec<Transfer> =
         (1_u128..).zip(&customers).map(|(id, customer)| pay(id, BANK, *customer, id * 100)).collect();
     let outcomes = post_all(&test_cluster.client, &salaries).await;
@@ -145,7 +145,7 @@ async fn batches_are_split_by_shard_under_mutual_tls() {
 async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
     let test_cluster = TestCluster::bootstrap(1, None).await;
     let anna = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     let pending =
         Transfer { flags: TransferFlags::PENDING, timeout: TimeoutSeconds::new(1), ..pay(1, BANK, anna, 70) };
     assert_eq!(post(&test_cluster.client, pending).await, CreateTransferStatus::Created);
@@ -178,10 +178,10 @@ async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
-    let limits = Limits { replay_mb: 2, kept_entries: 2, ..Limits::default() };
+    let limits = NodeResourceLimits { replay_mb: 2, kept_entries: 2, ..NodeResourceLimits::default() };
     let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     let (anna, baker) = (customer(1), customer(2));
-    test_cluster.open(&[BANK, anna, baker]).await;
+    test_cluster.open_accounts(&[BANK, anna, baker]).await;
     let lagging = (test_cluster.leader_of(1).unwrap() + 1) % 3;
     let lagging_last_index = test_cluster.shard_status(lagging).last_index;
     test_cluster.stop(lagging).await;
@@ -233,11 +233,11 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disk_rejects_writes_serves_reads_and_recovers() {
-    let limits = Limits { segment_mb: 4, replay_mb: 3, ..Limits::default() };
+    let limits = NodeResourceLimits { segment_mb: 4, replay_mb: 3, ..NodeResourceLimits::default() };
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
     let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &limits).await;
     let anna = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     let batch = |number: u128| -> Vec<Transfer> {
         (number * 8_000 + 1..=(number + 1) * 8_000).map(|id| pay(id, BANK, anna, 1)).collect()
     };
@@ -283,9 +283,9 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_blocked_on_full_disks_do_not_block_reads() {
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
-    let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &Limits::default()).await;
+    let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &NodeResourceLimits::default()).await;
     let anna = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     for disk in &test_cluster.disks {
         disk.set_capacity(Some(disk.used_bytes()));
     }
@@ -308,11 +308,11 @@ async fn writes_blocked_on_full_disks_do_not_block_reads() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_full_disk_forwards_to_other_nodes() {
-    let limits = Limits { segment_mb: 4, replay_mb: 3, ..Limits::default() };
+    let limits = NodeResourceLimits { segment_mb: 4, replay_mb: 3, ..NodeResourceLimits::default() };
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
     let test_cluster = TestCluster::bootstrap_on(disks, 1, None, &limits).await;
     let anna = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     let full = (test_cluster.leader_of(1).unwrap() + 1) % 3;
     test_cluster.disks[full].set_capacity(Some(test_cluster.disks[full].used_bytes()));
     // Writes more than the node's log has preallocated.
@@ -387,10 +387,10 @@ fn flip_bit(directory: &Path) -> PathBuf {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
-    let limits = Limits { replay_mb: 2, kept_entries: 2, ..Limits::default() };
+    let limits = NodeResourceLimits { replay_mb: 2, kept_entries: 2, ..NodeResourceLimits::default() };
     let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     let anna = customer(1);
-    test_cluster.open(&[BANK, anna]).await;
+    test_cluster.open_accounts(&[BANK, anna]).await;
     let batches: Vec<Vec<Transfer>> = (0..10_u128)
         .map(|batch| (batch * 8_000 + 1..=(batch + 1) * 8_000).map(|id| pay(id, BANK, anna, 1)).collect())
         .collect();
@@ -457,7 +457,7 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_fails_over_from_hung_node_within_a_second() {
     let test_cluster = TestCluster::bootstrap(1, None).await;
-    test_cluster.open(&[BANK, customer(1)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
     // This listener accepts connections but never responds.
     let unresponsive = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let addresses =

@@ -1,14 +1,14 @@
 //! The console of a running cluster allows exactly what the logged-in user is authorised to do.
 
 use crate::access::{access_request, client, grant};
-use crate::failure_isolation::{ids_on, stop_shard};
+use crate::failure_isolation::{ids_homed_on_shard, stop_shard};
 use crate::test_cluster::{BANK, TestCluster, customer, execute_status, pay, post};
 use fen_access::Role;
 use fen_access::access::Scope;
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::{Client, wire};
 use fen_book::AccountId;
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_net::CertificateAuthority;
 use futures_util::future::join_all;
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 /// The start of the message on a page whose shard is down.
-const UNAVAILABLE: &str = "The ledger is currently not responding";
+const SHARD_UNAVAILABLE_MESSAGE: &str = "The ledger is currently not responding";
 
 /// A minimal browser for one address, with its cookies.
 struct Browser {
@@ -34,7 +34,7 @@ struct Page {
 impl Browser {
     /// Logs in by following the link that a node issues to a certificate holder.
     async fn log_in(client: &Client) -> Self {
-        let Ok(AccessReply::Link { url }) = access_request(client, Request::Link).await else {
+        let Ok(AccessReply::Link { url }) = access_request(client, AccessControlRequest::Link).await else {
             panic!("no link")
         };
         let (address, path) = url.strip_prefix("http://").unwrap().split_once('/').unwrap();
@@ -95,7 +95,7 @@ impl Browser {
 async fn console_enforces_user_permissions() {
     let ca = CertificateAuthority::create().unwrap();
     let mut test_cluster =
-        TestCluster::start_uninitialised(Vec::new(), Some(&ca), &Limits::default(), |configs| {
+        TestCluster::start_uninitialised(Vec::new(), Some(&ca), &NodeResourceLimits::default(), |configs| {
             for config in configs {
                 let mut address = config.client_address;
                 address.set_port(address.port() + 1_000);
@@ -109,7 +109,7 @@ async fn console_enforces_user_permissions() {
         client_address: config.client_address.to_string(),
     });
     test_cluster.client.init(entries.collect(), 1).await.unwrap();
-    test_cluster.open(&[BANK, customer(1)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
     let [sun, teller, operator] = ["sun", "clerk-1", "op"].map(|name| client(&test_cluster, &ca, name));
     for (name, role) in [
         ("sun", Role::SecurityOfficer),
@@ -119,7 +119,7 @@ async fn console_enforces_user_permissions() {
     ] {
         access_request(&sun, grant(name, role, Scope::default())).await.unwrap();
     }
-    access_request(&sun, Request::Close).await.unwrap();
+    access_request(&sun, AccessControlRequest::Close).await.unwrap();
     let enforced = async {
         while test_cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -185,8 +185,9 @@ async fn console_enforces_user_permissions() {
 async fn lending_pages_need_only_their_own_shard() {
     let cluster = TestCluster::bootstrap(2, None).await;
     // Each borrower's takings loan has the id of their account. The guarantor's shard will be lost.
-    let [guarantor, borrower] = [1, 2].map(|shard| ids_on(&cluster, shard, 1_000).next().unwrap());
-    cluster.open(&[BANK, AccountId::new(guarantor), AccountId::new(borrower)]).await;
+    let [guarantor, borrower] =
+        [1, 2].map(|shard| ids_homed_on_shard(&cluster, shard, 1_000).next().unwrap());
+    cluster.open_accounts(&[BANK, AccountId::new(guarantor), AccountId::new(borrower)]).await;
     post(&cluster.client, pay(1, BANK, AccountId::new(guarantor), 9_000)).await;
     let lend = |id: u128| {
         format!(
@@ -228,7 +229,7 @@ async fn lending_pages_need_only_their_own_shard() {
         .into_iter()
         .map(|(path, _)| path)
         .chain(totals.map(|page| format!("/console/{page}")));
-    expected.extend(failing.map(|path| (path, UNAVAILABLE)));
+    expected.extend(failing.map(|path| (path, SHARD_UNAVAILABLE_MESSAGE)));
     join_all(expected.iter().map(async |(path, text)| browser().wait_for_text(path, text).await)).await;
     let release = guarantee("release_guarantee", "");
     assert_eq!(execute_status(&cluster.client, &release).await, "created");

@@ -13,7 +13,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, Amount, CreateTransferStatus as Status, TimeoutSeconds, Transfer,
     TransferFlags, TransferId,
 };
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
 use fen_ledger::{
@@ -32,10 +32,10 @@ const CUSTOMERS: u64 = 24;
 
 /// Starts a cluster in which every customer has a balance of 1,000.
 async fn funded_cluster() -> TestCluster {
-    let limits = Limits { replay_mb: 1, ..Limits::default() };
+    let limits = NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() };
     let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000);
     let funds: Vec<Transfer> = (1..=CUSTOMERS).map(fund).collect();
     for outcome in test_cluster.client.create_transfers(&funds).await.unwrap() {
@@ -351,7 +351,7 @@ async fn cross_shard_receivable_parts_follow_single_shard_rules() {
     assert_status(state(holder, "active").await, "created");
     assert_status(part("pass", 501, [holder, buyer], "").await, "created");
     let closed_customer = customer(CUSTOMERS + 1);
-    test_cluster.open(&[closed_customer]).await;
+    test_cluster.open_accounts(&[closed_customer]).await;
     assert_status(state(closed_customer, "closed").await, "created");
     assert_status(part("pass", 503, [holder, closed_customer], "").await, "customer_is_closed");
 
@@ -469,7 +469,7 @@ async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna:
     execute_ok(part("pass_receivable", 500, participants[2], "")).await;
     // A customer who holds part of a receivable cannot be closed, whichever shard stores the receivable.
     let holders = [CUSTOMERS + 1, CUSTOMERS + 2, CUSTOMERS + 3].map(customer);
-    test_cluster.open(&holders).await;
+    test_cluster.open_accounts(&holders).await;
     for (id, holder) in (510..).zip(holders) {
         execute_ok(part("pass_receivable", id, holder, "").replace(r#""amount":10"#, r#""amount":1"#)).await;
         let close = format!(r#"{{"op":"set_customer","account_id":"{holder}","state":"closed"}}"#);

@@ -8,7 +8,7 @@ use crate::test_cluster::{CLIENT_OPTIONS, TestCluster};
 use data_encoding::BASE64;
 use fen_api::{Client, Network, wire};
 use fen_cluster::backup::{self, RestorePoint};
-use fen_cluster::{ArchiveConfig, Config, Limits};
+use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::backup::{BackupDirs, back_up, restore};
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKey,
@@ -32,7 +32,7 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
 }
 
 /// Uses the customer file through one node.
-async fn via<T: Send + 'static>(
+async fn with_customer_file<T: Send + 'static>(
     cluster: &TestCluster,
     index: usize,
     operation: impl FnOnce(&dyn CustomerFile) -> T + Send + 'static,
@@ -42,23 +42,23 @@ async fn via<T: Send + 'static>(
     tokio::task::spawn_blocking(move || operation(&network)).await.unwrap()
 }
 
-fn field(customer: u64, field: DetailField, text: &str) -> (u64, CustomerDetails) {
+fn details_with_field(customer: u64, field: DetailField, text: &str) -> (u64, CustomerDetails) {
     (customer, CustomerDetails::default().with(field, text))
 }
 
 fn customers_with_names(customers: impl IntoIterator<Item = u64>) -> Vec<(u64, CustomerDetails)> {
     customers
         .into_iter()
-        .map(|customer| field(customer, DetailField::Name, &format!("Wang {customer}")))
+        .map(|customer| details_with_field(customer, DetailField::Name, &format!("Wang {customer}")))
         .collect()
 }
 
-fn explain(file: &dyn CustomerFile, payer: u64) {
+fn store_payment_description(file: &dyn CustomerFile, payer: u64) {
     file.execute(CustomerRequest::Explain { payment: 900 + payer, payer, text: "Rent".to_owned() }).unwrap();
 }
 
 /// Returns the customers from 1 to 40 that a search finds, after checking that lookups agree.
-fn known(file: &dyn CustomerFile) -> Vec<u64> {
+fn searchable_customers(file: &dyn CustomerFile) -> Vec<u64> {
     let found: Vec<u64> = file.find("wang", 100).unwrap().iter().map(|found| found.customer).collect();
     let names = file.names(&(1..=40).collect::<Vec<_>>()).unwrap();
     assert!(found.iter().all(|customer| names[customer] == format!("Wang {customer}")), "{names:?}");
@@ -78,9 +78,9 @@ fn key_of(file: &dyn CustomerFile, customer: u64) -> EntryKey {
 }
 
 /// Returns whether any file under a path contains these bytes near its start. The rest is preallocated space.
-fn contains(path: &Path, needle: &[u8]) -> bool {
+fn any_file_contains(path: &Path, needle: &[u8]) -> bool {
     if let Ok(entries) = fs::read_dir(path) {
-        return entries.flatten().any(|entry| contains(&entry.path(), needle));
+        return entries.flatten().any(|entry| any_file_contains(&entry.path(), needle));
     }
     let mut bytes = Vec::new();
     let _read = fs::File::open(path)
@@ -89,7 +89,8 @@ fn contains(path: &Path, needle: &[u8]) -> bool {
 }
 
 fn has_key(config: &Config, key: &EntryKey) -> bool {
-    contains(&config.data.join("customer-keys"), key) || contains(&config.data.join("customers"), key)
+    any_file_contains(&config.data.join("customer-keys"), key)
+        || any_file_contains(&config.data.join("customers"), key)
 }
 
 async fn init(cluster: &TestCluster, shards: u32) {
@@ -104,7 +105,7 @@ async fn init(cluster: &TestCluster, shards: u32) {
 #[tokio::test(flavor = "multi_thread")]
 async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
     let cluster = TestCluster::bootstrap(1, None).await;
-    via(&cluster, 0, |file| {
+    with_customer_file(&cluster, 0, |file| {
         let text = "x".repeat(2_000);
         let fill = |(customer, details): (u64, CustomerDetails)| {
             let fields = [DetailField::Address, DetailField::Email, DetailField::Notes];
@@ -112,7 +113,10 @@ async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
         };
         file.change(customers_with_names(1..=200).into_iter().map(fill).collect()).unwrap();
         // This request is small, but the records that it rewrites have 1.2 MB.
-        file.change((1..=200).map(|customer| field(customer, DetailField::Phone, "555")).collect()).unwrap();
+        file.change(
+            (1..=200).map(|customer| details_with_field(customer, DetailField::Phone, "555")).collect(),
+        )
+        .unwrap();
         for customer in 1..=200 {
             let details = file.details(customer).unwrap().unwrap();
             assert_eq!(
@@ -127,10 +131,10 @@ async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     let mut cluster = TestCluster::bootstrap(1, None).await;
-    let key = via(&cluster, 0, |file| {
+    let key = with_customer_file(&cluster, 0, |file| {
         file.change(customers_with_names(1..=20)).unwrap();
-        explain(file, 1);
-        explain(file, 2);
+        store_payment_description(file, 1);
+        store_payment_description(file, 2);
         key_of(file, 2)
     })
     .await;
@@ -139,20 +143,25 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     })
     .await;
     cluster.stop(2).await;
-    let lagging = via(&cluster, 0, |file| {
+    let lagging = with_customer_file(&cluster, 0, |file| {
         file.change(customers_with_names(21..=40)).unwrap();
-        file.change(vec![field(1, DetailField::Address, "New Street")]).unwrap();
+        file.change(vec![details_with_field(1, DetailField::Address, "New Street")]).unwrap();
         file.erase(2).unwrap()
     });
     assert_eq!(lagging.await.len(), 1, "the stopped node is reported");
     assert_eq!([0, 1, 2].map(|index| has_key(&cluster.configs[index], &key)), [false, false, true]);
 
     cluster.start(2).await;
-    let revived = via(&cluster, 2, |file| file.change(vec![field(2, DetailField::Phone, "222")])).await;
+    let revived = with_customer_file(&cluster, 2, |file| {
+        file.change(vec![details_with_field(2, DetailField::Phone, "222")])
+    })
+    .await;
     assert!(revived.unwrap_err().to_string().contains("customer 2 has no name"));
     let fields = [DetailField::Phone, DetailField::Email, DetailField::Notes];
     let edit = |index: usize| {
-        via(&cluster, index, move |file| file.change(vec![field(1, fields[index], "x")]).unwrap())
+        with_customer_file(&cluster, index, move |file| {
+            file.change(vec![details_with_field(1, fields[index], "x")]).unwrap()
+        })
     };
     join_all((0..3).map(edit)).await;
     wait_until("the restarted node destroys the key", async || !has_key(&cluster.configs[2], &key)).await;
@@ -168,7 +177,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     for index in 0..3 {
         cluster.start(index).await;
     }
-    via(&cluster, 2, move |file| {
+    with_customer_file(&cluster, 2, move |file| {
         let details = file.details(1).unwrap().unwrap();
         assert_eq!(fields.map(|field| details.get(field)), ["x"; 3]);
         assert_eq!(details.get(DetailField::Address), "New Street");
@@ -176,38 +185,43 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     })
     .await;
     wait_until("both shards respond", async || {
-        via(&cluster, 2, |file| file.search("wang", 1).unwrap().missing_shards.is_empty()).await
+        with_customer_file(&cluster, 2, |file| file.search("wang", 1).unwrap().missing_shards.is_empty())
+            .await
     })
     .await;
-    via(&cluster, 2, |file| {
-        assert_eq!(known(file), (1..=40).filter(|customer| *customer != 2).collect::<Vec<_>>());
+    with_customer_file(&cluster, 2, |file| {
+        assert_eq!(
+            searchable_customers(file),
+            (1..=40).filter(|customer| *customer != 2).collect::<Vec<_>>()
+        );
         assert_eq!(file.purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
     })
     .await;
-    let plaintext = cluster.configs.iter().any(|config| contains(&config.data, b"New Street"));
+    let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data, b"New Street"));
     assert!(!plaintext, "no file has personal data in plaintext");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn upgrade_merges_the_local_files_and_destroys_them() {
     let mut cluster =
-        TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |_configs| {}).await;
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
+            .await;
     cluster.stop(2).await;
     cluster.releases[2] = Release { behaviour: 5, ..Release::CURRENT };
     cluster.start(2).await;
     init(&cluster, 2).await;
     cluster.client.upgrade(Some(5)).await.unwrap();
-    let key = via(&cluster, 0, |file| {
+    let key = with_customer_file(&cluster, 0, |file| {
         file.change(customers_with_names(1..=10)).unwrap();
-        explain(file, 1);
-        explain(file, 2);
+        store_payment_description(file, 1);
+        store_payment_description(file, 2);
         key_of(file, 2)
     })
     .await;
     assert!(cluster.configs[2].data.join("customers").exists());
     // Node 3 misses an erasure, and is the only one to have customer 11.
     cluster.stop(2).await;
-    via(&cluster, 0, |file| file.erase(2).unwrap()).await;
+    with_customer_file(&cluster, 0, |file| file.erase(2).unwrap()).await;
     let local = CustomerStore::new(cluster.configs[2].data.join("customers"), 3);
     assert!(matches!(
         local.execute(CustomerRequest::Change(customers_with_names([11]))),
@@ -216,13 +230,16 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
     cluster.releases[2] = Release::CURRENT;
     cluster.start(2).await;
     wait_until("the upgrade is accepted", async || cluster.client.upgrade(None).await.is_ok()).await;
-    via(&cluster, 2, |file| file.change(vec![field(3, DetailField::Phone, "333")]).unwrap()).await;
+    with_customer_file(&cluster, 2, |file| {
+        file.change(vec![details_with_field(3, DetailField::Phone, "333")]).unwrap()
+    })
+    .await;
     wait_until("the local files are destroyed", async || {
         cluster.configs.iter().all(|config| !config.data.join("customers").exists() && !has_key(config, &key))
     })
     .await;
-    via(&cluster, 2, |file| {
-        assert_eq!(known(file), [1, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
+    with_customer_file(&cluster, 2, |file| {
+        assert_eq!(searchable_customers(file), [1, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
         assert_eq!(file.details(3).unwrap().unwrap().get(DetailField::Phone), "333");
         assert_eq!(file.purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
     })
@@ -231,7 +248,7 @@ async fn upgrade_merges_the_local_files_and_destroys_them() {
 
 /// Starts a cluster with its own id on the data that `prepare` writes.
 async fn start_from(prepare: impl FnOnce(&[Config])) -> TestCluster {
-    TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
+    TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
         }
@@ -245,17 +262,19 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     let dir = tempfile::tempdir().unwrap();
     let (backups, archive) = (dir.path().join("backups"), dir.path().join("archive"));
     fs::create_dir(&archive).unwrap();
-    let primary = TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
-        for config in configs {
-            config.archive = Some(ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(&archive) });
-        }
+    let primary =
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
+            for config in configs {
+                config.archive = Some(ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(&archive) });
+            }
+        })
+        .await;
+    init(&primary, 1).await;
+    let key = with_customer_file(&primary, 0, |file| {
+        file.change(customers_with_names(1..=3)).map(|_| key_of(file, 2)).unwrap()
     })
     .await;
-    init(&primary, 1).await;
-    let key =
-        via(&primary, 0, |file| file.change(customers_with_names(1..=3)).map(|_| key_of(file, 2)).unwrap())
-            .await;
-    backup::take(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
+    backup::take_backup(&primary.client, backups.as_path(), false, &|_progress| {}).await.unwrap();
     let nanoseconds =
         u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap();
     let north = start_from(|configs| {
@@ -263,7 +282,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
             .unwrap();
     })
     .await;
-    let rejected = via(&north, 0, |file| file.change(customers_with_names([9]))).await;
+    let rejected = with_customer_file(&north, 0, |file| file.change(customers_with_names([9]))).await;
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
     wait_until("the standby has the key", async || north.configs.iter().all(|config| has_key(config, &key)))
         .await;
@@ -274,7 +293,7 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
         encryption_keys: None,
     };
     let backup_dirs = dirs.clone();
-    via(&primary, 0, move |file| {
+    with_customer_file(&primary, 0, move |file| {
         file.erase(2).unwrap();
         file.change(customers_with_names([4])).unwrap();
         assert_eq!(back_up(file, &backup_dirs, 30).unwrap().customers, 3);
@@ -283,10 +302,13 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     north.client.promote("north").await.unwrap();
     wait_until("the standby takes over", async || north.client.status().await.unwrap().takeover.is_some())
         .await;
-    wait_until("the last key arrives", async || via(&north, 0, known).await == [1, 3, 4]).await;
-    via(&north, 0, |file| file.change(customers_with_names([9])).unwrap()).await;
+    wait_until("the last key arrives", async || {
+        with_customer_file(&north, 0, searchable_customers).await == [1, 3, 4]
+    })
+    .await;
+    with_customer_file(&north, 0, |file| file.change(customers_with_names([9])).unwrap()).await;
     wait_until("the key is destroyed on the standby and in the archive", async || {
-        !north.configs.iter().any(|config| has_key(config, &key)) && !contains(&archive, &key)
+        !north.configs.iter().any(|config| has_key(config, &key)) && !any_file_contains(&archive, &key)
     })
     .await;
     drop((primary, north));
@@ -297,7 +319,10 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
         backup::restore_until(backups.as_path(), (None, &point), configs, None, &|_| {}).unwrap();
     })
     .await;
-    wait_until("the archive supplies the keys", async || via(&restored, 0, known).await == [1, 3]).await;
+    wait_until("the archive supplies the keys", async || {
+        with_customer_file(&restored, 0, searchable_customers).await == [1, 3]
+    })
+    .await;
     drop(restored);
     let restored = start_from(|configs| {
         backup::restore(backups.as_path(), None, configs, None, &|_| {}).unwrap();
@@ -308,5 +333,8 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
         !restored.configs[1].data.join("customers").exists()
     })
     .await;
-    wait_until("it supplies the keys", async || via(&restored, 0, known).await == [1, 3, 4]).await;
+    wait_until("it supplies the keys", async || {
+        with_customer_file(&restored, 0, searchable_customers).await == [1, 3, 4]
+    })
+    .await;
 }

@@ -14,14 +14,18 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-const LOST: u32 = 1;
-const HEALTHY: u32 = 2;
+const LOST_SHARD: u32 = 1;
+const HEALTHY_SHARD: u32 = 2;
 /// The timeout of a request that must succeed, and of one that cannot.
-const LONG: Duration = Duration::from_secs(20);
-const SHORT: Duration = Duration::from_secs(3);
+const EXPECTED_SUCCESS_TIMEOUT: Duration = Duration::from_secs(20);
+const EXPECTED_FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the short ids, from `first`, whose home slot is on a shard.
-pub(crate) fn ids_on(cluster: &TestCluster, shard: u32, first: u128) -> impl Iterator<Item = u128> + use<> {
+pub(crate) fn ids_homed_on_shard(
+    cluster: &TestCluster,
+    shard: u32,
+    first: u128,
+) -> impl Iterator<Item = u128> + use<> {
     let directory = cluster.nodes.iter().flatten().next().unwrap().context().router.directory();
     (first..u128::MAX).filter(move |id| {
         matches!(home(AccountId::new(*id)), Home::Slot(slot) if directory.shard_of(slot) == Some(GroupId(shard)))
@@ -32,7 +36,7 @@ pub(crate) fn ids_on(cluster: &TestCluster, shard: u32, first: u128) -> impl Ite
 pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
     for (node, config) in cluster.nodes.iter().flatten().zip(&cluster.configs).take(2) {
         let stop = async || {
-            if let Some(proposer) = node.context().router.remove(GroupId(shard)) {
+            if let Some(proposer) = node.context().router.stop_serving_shard(GroupId(shard)) {
                 proposer.group().stop().await;
             }
         };
@@ -97,10 +101,10 @@ impl Customer {
     /// Creates a customer with three accounts, a credit line, a receivable and a decision. Their ids have their
     /// home on the shard that will be lost.
     async fn create(cluster: &TestCluster, shard: u32, first_id: u128) -> Self {
-        let number = ids_on(cluster, shard, first_id).next().unwrap();
-        let id = ids_on(cluster, LOST, first_id + 50).next().unwrap();
+        let number = ids_homed_on_shard(cluster, shard, first_id).next().unwrap();
+        let id = ids_homed_on_shard(cluster, LOST_SHARD, first_id + 50).next().unwrap();
         let customer = Self { number, loan: id, receivable: id, decision: id };
-        cluster.open(&[1, 2, 3].map(|account| AccountId::new(customer.account(account)))).await;
+        cluster.open_accounts(&[1, 2, 3].map(|account| AccountId::new(customer.account(account)))).await;
         for operation in
             [WriteOperation::OpenLine, WriteOperation::ConfirmReceivable, WriteOperation::RecordDecision]
         {
@@ -162,7 +166,7 @@ impl Customer {
                 request["ids"] = json!([id.to_string()]);
             }
             let is_local = route.form == ReportParameters::Ids
-                || report.home().is_some()
+                || report.routing_account().is_some()
                 || request.get("loan_id").is_some();
             // Any shard can list the products, so that report depends on no customer.
             if report.subject() != ReportSubject::Product {
@@ -188,7 +192,7 @@ impl Customer {
             self.reports().into_iter().filter(|(_, is_global)| !is_global).map(|(request, _)| request),
         );
         for (index, request) in requests.iter().enumerate() {
-            let result = send(cluster, index % 3, request, LONG).await;
+            let result = send(cluster, index % 3, request, EXPECTED_SUCCESS_TIMEOUT).await;
             let result = result.unwrap_or_else(|shard| panic!("{request} needs shard {shard}"));
             outcomes.push(format!("{}: {} (found: {})", request["op"], result["status"], !result.is_null()));
         }
@@ -209,14 +213,15 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     for command in [PRODUCT.replace(r#""id":"7""#, r#""id":"1""#).as_str(), deposit_product, first_day] {
         assert_eq!(execute_status(&cluster.client, command).await, "created", "{command}");
     }
-    let control = Customer::create(&cluster, HEALTHY, 100).await;
-    let unaffected = Customer::create(&cluster, HEALTHY, 200).await;
-    let affected = Customer::create(&cluster, LOST, 300).await;
+    let control = Customer::create(&cluster, HEALTHY_SHARD, 100).await;
+    let unaffected = Customer::create(&cluster, HEALTHY_SHARD, 200).await;
+    let affected = Customer::create(&cluster, LOST_SHARD, 300).await;
     let expected = control.run_local_requests(&cluster).await;
     let created = expected.iter().filter(|outcome| outcome.contains("created")).count();
     assert!(created * 2 > WriteOperation::ALL.len(), "most examples must take effect: {expected:#?}");
     let accounts = [0x1fc, 0x2fc].map(|number: u128| (u128::from(u64::MAX) << 64 | number).to_string());
-    let internal_ids: Vec<_> = ids_on(&cluster, HEALTHY, 9_000_000).take(2).map(TransferId::new).collect();
+    let internal_ids: Vec<_> =
+        ids_homed_on_shard(&cluster, HEALTHY_SHARD, 9_000_000).take(2).map(TransferId::new).collect();
     let events = accounts.each_ref().map(|id| json!({"id": id, "ledger": 156, "code": 9}));
     let transfer = json!({"id": internal_ids[0].get().to_string(), "debit_account_id": accounts[0],
         "credit_account_id": accounts[1], "amount": "1", "ledger": 156, "code": 9});
@@ -227,9 +232,10 @@ async fn only_requests_that_need_a_lost_shard_fail() {
         assert_eq!(execute_status(&cluster.client, &command.to_string()).await, "created", "{command}");
     }
 
-    stop_shard(&cluster, LOST).await;
+    stop_shard(&cluster, LOST_SHARD).await;
     assert_eq!(unaffected.run_local_requests(&cluster).await, expected);
-    let products = send(&cluster, 0, &json!({"op": "lookup_deposit_products"}), LONG).await;
+    let products =
+        send(&cluster, 0, &json!({"op": "lookup_deposit_products"}), EXPECTED_SUCCESS_TIMEOUT).await;
     assert_eq!(products.unwrap()["product_id"], "2");
 
     // The id of a transfer between two control accounts determines its shard, which alone can tell that it is missing.
@@ -240,12 +246,12 @@ async fn only_requests_that_need_a_lost_shard_fail() {
 
     // A new id needs only its home shard and its owner's.
     for (home_shard, outcome) in
-        [(HEALTHY, Ok(json!("created"))), (3, Ok(json!("created"))), (LOST, Err(LOST))]
+        [(HEALTHY_SHARD, Ok(json!("created"))), (3, Ok(json!("created"))), (LOST_SHARD, Err(LOST_SHARD))]
     {
-        let loan = ids_on(&cluster, home_shard, 1_000).next().unwrap();
+        let loan = ids_homed_on_shard(&cluster, home_shard, 1_000).next().unwrap();
         let mut line = Customer { loan, ..unaffected }.example(WriteOperation::OpenLine);
         line["id"] = json!(loan.to_string());
-        let timeout = if outcome.is_ok() { LONG } else { SHORT };
+        let timeout = if outcome.is_ok() { EXPECTED_SUCCESS_TIMEOUT } else { EXPECTED_FAILURE_TIMEOUT };
         assert_eq!(
             send(&cluster, 1, &line, timeout).await.map(|mut result| result["status"].take()),
             outcome
@@ -258,8 +264,9 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     failing.extend(
         unaffected.reports().into_iter().filter(|(_, is_global)| *is_global).map(|(request, _)| request),
     );
-    let outcomes = join_all(failing.iter().map(|request| send(&cluster, 2, request, SHORT))).await;
+    let outcomes =
+        join_all(failing.iter().map(|request| send(&cluster, 2, request, EXPECTED_FAILURE_TIMEOUT))).await;
     for (request, outcome) in failing.iter().zip(outcomes) {
-        assert_eq!(outcome, Err(LOST), "{request}");
+        assert_eq!(outcome, Err(LOST_SHARD), "{request}");
     }
 }

@@ -1,12 +1,12 @@
 //! Forwarding records keep ids unique and findable through crashes, shard splits and the upgrade that
 //! introduces them.
 
-use crate::failure_isolation::{ids_on, send, stop_shard};
+use crate::failure_isolation::{ids_homed_on_shard, send, stop_shard};
 use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status};
 use bytes::{BufMut, Bytes};
 use fen_api::wire;
 use fen_book::AccountId;
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::peer_request::PeerRequest;
 use fen_net::Release;
@@ -24,7 +24,7 @@ fn disbursement(event: u128, loan: u128, borrower: u128) -> Value {
 }
 
 /// Returns the operations that create a loan, a receivable and a decision with this id for a customer.
-fn creations(id: u128, customer: u128) -> [(&'static str, Value); 3] {
+fn creation_operations(id: u128, customer: u128) -> [(&'static str, Value); 3] {
     let (account, hash) = (customer.to_string(), "5a".repeat(32));
     let receivable = json!({"id": id.to_string(), "debtor_account_id": account,
         "supplier_account_id": (CUSTOMERS + 1).to_string(), "amount": "900", "due_on": "2026-06-30"});
@@ -42,7 +42,7 @@ async fn statuses(cluster: &TestCluster, op: &str, events: Vec<Value>) -> Vec<St
 }
 
 async fn open_bank(cluster: &TestCluster) {
-    cluster.open(&(1..=CUSTOMERS + 1).map(AccountId::new).collect::<Vec<_>>()).await;
+    cluster.open_accounts(&(1..=CUSTOMERS + 1).map(AccountId::new).collect::<Vec<_>>()).await;
     assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
 }
 
@@ -50,7 +50,8 @@ async fn open_bank(cluster: &TestCluster) {
 async fn create_objects(cluster: &TestCluster, shift: u128) -> Vec<String> {
     let mut all = Vec::new();
     for kind in 0..3 {
-        let creation = |index| creations(101 + index, 1 + (index + shift) % CUSTOMERS)[kind].clone();
+        let creation =
+            |index| creation_operations(101 + index, 1 + (index + shift) % CUSTOMERS)[kind].clone();
         let events = (0..CUSTOMERS).map(|index| creation(index).1).collect();
         all.extend(statuses(cluster, creation(0).0, events).await);
     }
@@ -97,7 +98,7 @@ async fn wait_for_reconciler(cluster: &TestCluster, shards: usize) {
 
 /// Writes the record that a leader leaves behind if it crashes between claiming a loan id and using it. The
 /// bytes are those of the log format.
-async fn plant_orphan(cluster: &TestCluster, home: u32, loan: u128, owner: u128) {
+async fn write_orphan_forwarding_record(cluster: &TestCluster, home: u32, loan: u128, owner: u128) {
     let mut body = Vec::new();
     body.put_u128_le(loan);
     body.put_u64_le(u64::try_from(owner).unwrap());
@@ -112,12 +113,13 @@ async fn plant_orphan(cluster: &TestCluster, home: u32, loan: u128, owner: u128)
 async fn unused_records_do_not_block_an_id() {
     let cluster = TestCluster::bootstrap(3, None).await;
     open_bank(&cluster).await;
-    let [first, second, third] = [1, 2, 3].map(|shard| ids_on(&cluster, shard, 1).next().unwrap());
-    let mut loans = ids_on(&cluster, 3, 100);
+    let [first, second, third] =
+        [1, 2, 3].map(|shard| ids_homed_on_shard(&cluster, shard, 1).next().unwrap());
+    let mut loans = ids_homed_on_shard(&cluster, 3, 100);
     // The new borrower is on the id's home shard, on the orphan's shard, and on neither.
-    for borrower in [third, ids_on(&cluster, 1, first + 1).next().unwrap(), second] {
+    for borrower in [third, ids_homed_on_shard(&cluster, 1, first + 1).next().unwrap(), second] {
         let loan = loans.next().unwrap();
-        plant_orphan(&cluster, 3, loan, first).await;
+        write_orphan_forwarding_record(&cluster, 3, loan, first).await;
         let lookup = json!({"op": "lookup_loans", "ids": [loan.to_string()]});
         assert_eq!(send(&cluster, 0, &lookup, TIMEOUT).await, Ok(Value::Null));
         let attempts =
@@ -143,7 +145,8 @@ async fn unused_records_do_not_block_an_id() {
 #[tokio::test(flavor = "multi_thread")]
 async fn records_are_written_by_the_upgrade_and_follow_a_split() {
     let mut cluster =
-        TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |_configs| {}).await;
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
+            .await;
     restart_all(&mut cluster, Release { behaviour: 5, ..Release::CURRENT }).await;
     let nodes = cluster.configs.iter().map(|config| wire::Node {
         id: config.node,
@@ -170,7 +173,7 @@ async fn records_are_written_by_the_upgrade_and_follow_a_split() {
     // The records are complete, so the home shard alone knows that an id is unused.
     stop_shard(&cluster, 2).await;
     for home in [1, 3] {
-        let unused = ids_on(&cluster, home, 1_000).next().unwrap();
+        let unused = ids_homed_on_shard(&cluster, home, 1_000).next().unwrap();
         let lookup = json!({"op": "lookup_loans", "ids": [unused.to_string()]});
         assert_eq!(send(&cluster, 0, &lookup, TIMEOUT).await, Ok(Value::Null));
     }

@@ -33,7 +33,7 @@ type Imports = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 type Modules<'a> = BTreeMap<&'a str, Module<'a>>;
 
 /// Collects all crates under a directory, as paths relative to the workspace.
-fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Result<()> {
+fn collect_crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Result<()> {
     if directory != workspace && directory.join("Cargo.toml").is_file() && directory.join("src").is_dir() {
         found.push(directory.strip_prefix(workspace).unwrap().display().to_string());
     }
@@ -41,14 +41,14 @@ fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Re
         let path = entry?.path();
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         if path.is_dir() && !name.starts_with('.') && !["src", "target", "tests"].contains(&&*name) {
-            crates(workspace, &path, found)?;
+            collect_crates(workspace, &path, found)?;
         }
     }
     Ok(())
 }
 
 /// Collects all Rust files under a directory, except tests and deprecated aliases.
-fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
+fn collect_rust_files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
         if path.file_stem().is_some_and(|name| {
@@ -57,7 +57,7 @@ fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
             continue;
         }
         if path.is_dir() {
-            files(&path, found)?;
+            collect_rust_files(&path, found)?;
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             found.push(path);
         }
@@ -68,7 +68,7 @@ fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
 /// Reads the sources of a crate by module path. Binaries in `src/bin` are separate crates and are skipped.
 fn read_sources(directory: &Path) -> io::Result<Vec<(String, String)>> {
     let (mut found, mut sources) = (Vec::new(), Vec::new());
-    files(directory, &mut found)?;
+    collect_rust_files(directory, &mut found)?;
     for file in found {
         let relative = file.strip_prefix(directory).unwrap().with_extension("");
         let segments: Vec<&str> = relative.iter().filter_map(|segment| segment.to_str()).collect();
@@ -308,7 +308,10 @@ fn file_cycles(imports: &Imports) -> Vec<String> {
         for other in outside.into_iter().filter(reenters) {
             if reachable(imports, other, parent).contains(parent.as_str()) {
                 let imports = filter_imports(imports, &|_, owner| !is_descendant(parent, owner));
-                let (there, back) = (path(&imports, parent, other), path(&imports, other, parent));
+                let (there, back) = (
+                    shortest_import_path(&imports, parent, other),
+                    shortest_import_path(&imports, other, parent),
+                );
                 found.push(format!("import cycle {:?}, then {:?}", there.unwrap(), back.unwrap()));
             }
         }
@@ -330,7 +333,7 @@ fn top_level_imports(imports: &Imports) -> Imports {
 }
 
 /// Returns the shortest import path from one module to another, or back to itself.
-fn path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
+fn shortest_import_path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
     let mut paths = VecDeque::from([vec![from.to_owned()]]);
     let mut seen = BTreeSet::new();
     while let Some(path) = paths.pop_front() {
@@ -350,7 +353,7 @@ fn path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
 /// Describes the shortest cycle through each module that is part of one.
 fn cycles(imports: &Imports) -> Vec<String> {
     let mut seen = BTreeSet::new();
-    let cycles = imports.keys().filter_map(|module| path(imports, module, module));
+    let cycles = imports.keys().filter_map(|module| shortest_import_path(imports, module, module));
     cycles
         .filter(|cycle| seen.insert(cycle.iter().cloned().collect::<BTreeSet<_>>()))
         .map(|cycle| {
@@ -378,7 +381,7 @@ fn layer_violations(imports: &Imports) -> Vec<String> {
 fn imports_are_acyclic_and_layered() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let (mut names, mut violations) = (Vec::new(), Vec::new());
-    crates(workspace, workspace, &mut names).unwrap();
+    collect_crates(workspace, workspace, &mut names).unwrap();
     for name in &names {
         let imports = file_imports(&read_sources(&workspace.join(name).join("src")).unwrap());
         let top_level = top_level_imports(&imports);

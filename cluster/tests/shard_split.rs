@@ -9,7 +9,7 @@ use fen_api::Client;
 use fen_book::{
     AccountFilter, CreateTransferStatus as Status, QueryFilter, Transfer, TransferFlags, TransferId,
 };
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_ledger::TurnoverQuery;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const CUSTOMERS: u64 = 16;
 async fn fund_customers(test_cluster: &TestCluster) {
     let savings = |number| fen_book::AccountId::new(customer(number).get() + 1);
     let customers: Vec<_> = (1..=CUSTOMERS).flat_map(|number| [customer(number), savings(number)]).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     for number in 1..=CUSTOMERS {
         assert_eq!(
             post(&test_cluster.client, pay(u128::from(number), BANK, customer(number), 1_000)).await,
@@ -73,7 +73,7 @@ async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shard_split_moves_half_the_customers_under_load() {
-    let limits = Limits { replay_mb: 1, ..Limits::default() };
+    let limits = NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() };
     let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits).await;
     fund_customers(&test_cluster).await;
     let client = test_cluster.client.clone();

@@ -4,7 +4,7 @@
 
 use crate::test_cluster::{BANK, TestCluster, customer, pay, post};
 use fen_book::CreateTransferStatus;
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_store::disk::MemoryDisk;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +16,9 @@ const TIMEOUT: Duration = Duration::from_mins(2);
 #[tokio::test(flavor = "multi_thread")]
 async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     let disks = (0..3).map(|_| Arc::new(MemoryDisk::new())).collect();
-    let mut cluster = TestCluster::bootstrap_on(disks, 1, None, &Limits::default()).await;
+    let mut cluster = TestCluster::bootstrap_on(disks, 1, None, &NodeResourceLimits::default()).await;
     let anna = customer(1);
-    cluster.open(&[BANK, anna]).await;
+    cluster.open_accounts(&[BANK, anna]).await;
     let leader = cluster.leader_of(1).unwrap();
     let (stale, offline) = ((leader + 1) % 3, (leader + 2) % 3);
     // Take the image while the node runs, like a virtual machine snapshot.

@@ -8,8 +8,8 @@ use crate::test_cluster;
 
 use fen_api::{Client, ClientOptions, records, wire};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
-use fen_cluster::backup::{self, Progress};
-use fen_cluster::{ArchiveConfig, Limits};
+use fen_cluster::backup::{self, BackupProgress};
+use fen_cluster::{ArchiveConfig, NodeResourceLimits};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -24,7 +24,7 @@ const TIMEOUT: Duration = Duration::from_mins(3);
 /// The maximum window of data loss after a site failure, on machines that are not overloaded.
 const RECOVERY_POINT_OBJECTIVE: Duration = Duration::from_secs(5);
 
-fn ignore_progress(_progress: Progress) {}
+fn ignore_progress(_progress: BackupProgress) {}
 
 async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
@@ -38,12 +38,13 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
 /// Bootstraps a primary site that archives its logs every second.
 async fn primary_site(archive: &Path) -> TestCluster {
     let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(archive) };
-    let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
-        for config in configs {
-            config.archive = Some(archive.clone());
-        }
-    })
-    .await;
+    let test_cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
+            for config in configs {
+                config.archive = Some(archive.clone());
+            }
+        })
+        .await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
         id: config.node,
         peer_address: config.peer_address.to_string(),
@@ -55,7 +56,7 @@ async fn primary_site(archive: &Path) -> TestCluster {
 
 /// Starts a standby site that follows the primary.
 async fn standby(backups: &Path, archive: &Path) -> TestCluster {
-    TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
+    TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
         for config in configs.iter_mut() {
             "feed".clone_into(&mut config.cluster);
         }
@@ -68,10 +69,15 @@ async fn standby(backups: &Path, archive: &Path) -> TestCluster {
 }
 
 /// Each payment that was sent, and when it was acknowledged, if at all.
-type Sent = Arc<Mutex<Vec<(Transfer, Option<Instant>)>>>;
+type SentPayments = Arc<Mutex<Vec<(Transfer, Option<Instant>)>>>;
 
 /// Sends payments between customers until the site is lost. Earlier timeouts only mean that the machine is busy.
-async fn send_payments(addresses: Vec<String>, next: Arc<AtomicU64>, sent: Sent, is_lost: Arc<AtomicBool>) {
+async fn send_payments(
+    addresses: Vec<String>,
+    next: Arc<AtomicU64>,
+    sent: SentPayments,
+    is_lost: Arc<AtomicBool>,
+) {
     let options = ClientOptions { patience: Duration::from_secs(1), ..ClientOptions::default() };
     let client = Client::new(&addresses, options).unwrap();
     loop {
@@ -102,7 +108,7 @@ async fn replication_lag(client: &Client) -> Duration {
 
 /// Returns the payments that exist, once all customer balances match them exactly. In-flight cross-shard
 /// transfers must finish first.
-async fn found(site: &TestCluster, payments: &[Transfer]) -> BTreeSet<TransferId> {
+async fn existing_payments(site: &TestCluster, payments: &[Transfer]) -> BTreeSet<TransferId> {
     let mut present = BTreeSet::new();
     wait_until("timed out waiting for partially applied payments to finish", async || {
         let (found, is_consistent) = check_payments(site, payments).await;
@@ -133,7 +139,7 @@ async fn check_payments(site: &TestCluster, payments: &[Transfer]) -> (BTreeSet<
 }
 
 /// Returns the transfers that the old primary reports as lost in the failover.
-async fn lost(primary: &Client, north: &Client, from: String) -> BTreeSet<TransferId> {
+async fn transfers_lost_in_failover(primary: &Client, north: &Client, from: String) -> BTreeSet<TransferId> {
     let (mut from, mut lost) = (from, BTreeSet::new());
     loop {
         let page = primary.lost(&from).await.unwrap();
@@ -153,12 +159,12 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut primary = primary_site(archive.path()).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    primary.open(&[&[BANK][..], &customers].concat()).await;
+    primary.open_accounts(&[&[BANK][..], &customers].concat()).await;
     let fund = |number: u64| pay(u128::from(number), BANK, customer(number), FUNDS);
     primary.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
-    backup::take(&primary.client, backups.path(), false, &ignore_progress).await.unwrap();
+    backup::take_backup(&primary.client, backups.path(), false, &ignore_progress).await.unwrap();
 
-    let (next, sent) = (Arc::<AtomicU64>::default(), Sent::default());
+    let (next, sent) = (Arc::<AtomicU64>::default(), SentPayments::default());
     let addresses: Vec<String> =
         primary.configs.iter().map(|config| config.client_address.to_string()).collect();
     let is_lost = Arc::<AtomicBool>::default();
@@ -207,7 +213,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
     .await;
     let sent = sent.lock().unwrap().clone();
     let payments: Vec<Transfer> = sent.iter().map(|(payment, _)| *payment).collect();
-    let present = found(&north, &payments).await;
+    let present = existing_payments(&north, &payments).await;
     for (payment, acknowledged_at) in
         sent.iter().filter_map(|(payment, acknowledged_at)| Some((payment, (*acknowledged_at)?)))
     {
@@ -233,7 +239,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
         "a fenced site must also reject reads"
     );
     let feed = north.client.status().await.unwrap().takeover.unwrap().feed;
-    let listed = lost(&primary.client, &north.client, feed).await;
+    let listed = transfers_lost_in_failover(&primary.client, &north.client, feed).await;
     let acknowledged =
         sent.iter().filter(|(_, acknowledged_at)| acknowledged_at.is_some()).map(|(payment, _)| payment.id);
     let missing: BTreeSet<_> = acknowledged.filter(|id| !present.contains(id)).collect();

@@ -10,9 +10,9 @@ use futures_util::future::join_all;
 const CUSTOMERS: u64 = 9;
 const ROUNDS: u64 = 12;
 
-async fn bank() -> TestCluster {
+async fn start_cluster_with_accounts() -> TestCluster {
     let test_cluster = TestCluster::bootstrap(3, None).await;
-    test_cluster.open(&(1..=CUSTOMERS + 1).map(customer).collect::<Vec<_>>()).await;
+    test_cluster.open_accounts(&(1..=CUSTOMERS + 1).map(customer).collect::<Vec<_>>()).await;
     assert_eq!(execute_status(&test_cluster.client, PRODUCT).await, "created");
     test_cluster
 }
@@ -26,7 +26,7 @@ fn disbursement(loan: u64, borrower: u64) -> String {
 }
 
 /// Sends a command for every customer concurrently and returns the status of each.
-fn race(client: &Client, command: impl Fn(u64) -> String) -> impl Future<Output = Vec<String>> {
+fn send_concurrently(client: &Client, command: impl Fn(u64) -> String) -> impl Future<Output = Vec<String>> {
     let requests = (1..=CUSTOMERS).map(command).map(|command| {
         let client = client.clone();
         tokio::spawn(async move { execute_status(&client, &command).await })
@@ -36,10 +36,10 @@ fn race(client: &Client, command: impl Fn(u64) -> String) -> impl Future<Output 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn loan_id_is_unique_despite_leader_crashes() {
-    let mut test_cluster = bank().await;
+    let mut test_cluster = start_cluster_with_accounts().await;
     for loan in 1..=ROUNDS {
         let client = test_cluster.client.clone();
-        let requests = race(&client, |borrower| disbursement(loan, borrower));
+        let requests = send_concurrently(&client, |borrower| disbursement(loan, borrower));
         if loan % 4 == 0 {
             let index = usize::try_from(loan % 3).unwrap();
             test_cluster.kill(index);
@@ -58,7 +58,7 @@ async fn loan_id_is_unique_despite_leader_crashes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receivable_id_is_unique_across_shards() {
-    let test_cluster = bank().await;
+    let test_cluster = start_cluster_with_accounts().await;
     // The first loan sets the business date on all shards.
     assert_eq!(execute_status(&test_cluster.client, &disbursement(1, 1)).await, "created");
     for id in 1..=ROUNDS {
@@ -69,7 +69,7 @@ async fn receivable_id_is_unique_across_shards() {
                 customer(CUSTOMERS + 1)
             )
         };
-        let statuses = race(&test_cluster.client, confirmation).await;
+        let statuses = send_concurrently(&test_cluster.client, confirmation).await;
         assert_eq!(statuses.iter().filter(|status| *status == "created").count(), 1, "{statuses:?}");
         assert!(
             statuses.iter().all(|status| status == "created" || status.starts_with("exists_with")),
@@ -80,7 +80,7 @@ async fn receivable_id_is_unique_across_shards() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn decision_id_is_unique_across_shards() {
-    let test_cluster = bank().await;
+    let test_cluster = start_cluster_with_accounts().await;
     let hash = "5a".repeat(32);
     for id in 1..=ROUNDS {
         let decision = |applicant| {
@@ -90,7 +90,7 @@ async fn decision_id_is_unique_across_shards() {
                 customer(applicant)
             )
         };
-        let statuses = race(&test_cluster.client, decision).await;
+        let statuses = send_concurrently(&test_cluster.client, decision).await;
         let rejected = statuses.iter().filter(|status| *status == "exists_with_different_decision");
         assert!(
             rejected.count() == statuses.len() - 1 && statuses.contains(&"created".to_owned()),

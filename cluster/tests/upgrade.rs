@@ -7,7 +7,7 @@ use crate::test_cluster;
 
 use fen_api::Client;
 use fen_book::CreateTransferStatus as Status;
-use fen_cluster::{Config, Environment, Limits, Node, backup};
+use fen_cluster::{Config, Node, NodeEnvironment, NodeResourceLimits, backup};
 use fen_net::Release;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -52,10 +52,10 @@ async fn assert_verifies(client: &Client) {
 async fn assert_old_release_fails(config: &Config) {
     wait_until("timed out waiting for the old release to reject the data", async || {
         // The previous node may not have released all its resources yet.
-        let Ok(environment) = Environment::machine(config) else { return false };
+        let Ok(environment) = NodeEnvironment::from_host_machine(config) else { return false };
         let reason = match Node::start_in(environment, config.clone()).await {
             Err(error) => error.to_string(),
-            Ok(node) => node.failed().await,
+            Ok(node) => node.wait_for_fatal_error().await,
         };
         reason.contains("install the newer release")
     })
@@ -66,7 +66,7 @@ async fn assert_old_release_fails(config: &Config) {
 /// one does.
 async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     let directory = tempfile::tempdir().unwrap();
-    backup::take(&test_cluster.client, &directory.path().join("backup"), false, &|_progress| {})
+    backup::take_backup(&test_cluster.client, &directory.path().join("backup"), false, &|_progress| {})
         .await
         .unwrap();
     let config = Config {
@@ -81,8 +81,8 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     assert_old_release_fails(&config).await;
     let mut started = None;
     wait_until("timed out waiting for the next release to start from the backup", async || {
-        let Ok(environment) = Environment::machine(&config) else { return false };
-        let environment = Environment { release: Release::NEXT, ..environment };
+        let Ok(environment) = NodeEnvironment::from_host_machine(&config) else { return false };
+        let environment = NodeEnvironment { release: Release::NEXT, ..environment };
         started = Node::start_in(environment, config.clone()).await.ok();
         started.is_some()
     })
@@ -106,10 +106,10 @@ async fn new_cluster_starts_on_the_newest_behaviour() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rolling_upgrade_activates_new_behaviour() {
-    let limits = Limits { replay_mb: 1, ..Limits::default() };
+    let limits = NodeResourceLimits { replay_mb: 1, ..NodeResourceLimits::default() };
     let mut test_cluster = TestCluster::bootstrap_with(2, None, &limits).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    test_cluster.open(&[&[BANK][..], &customers].concat()).await;
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
     for (number, customer) in (1..).zip(&customers) {
         assert_eq!(
             post(&test_cluster.client, pay(number, BANK, *customer, 1_000_000)).await,
@@ -174,7 +174,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_nodes_accept_terms_of_the_active_behaviour() {
     let mut test_cluster = TestCluster::bootstrap(1, None).await;
-    test_cluster.open(&[BANK, customer(1)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
     let execute_status = async |client: &Client, json: &str| {
         let reply: serde_json::Value = serde_json::from_str(&client.execute(json).await.unwrap()).unwrap();
         reply["results"][0]["status"].as_str().unwrap_or_else(|| panic!("{json}: {reply}")).to_owned()
@@ -199,7 +199,7 @@ async fn restarted_nodes_accept_terms_of_the_active_behaviour() {
 #[tokio::test(flavor = "multi_thread")]
 async fn mixed_release_nodes_serve_each_others_queries() {
     let mut test_cluster = TestCluster::bootstrap(2, None).await;
-    test_cluster.open(&[BANK, customer(1), customer(2)]).await;
+    test_cluster.open_accounts(&[BANK, customer(1), customer(2)]).await;
     assert_eq!(post(&test_cluster.client, pay(1, BANK, customer(1), 700)).await, Status::Created);
     assert_eq!(post(&test_cluster.client, pay(2, customer(1), customer(2), 200)).await, Status::Created);
     test_cluster.stop(0).await;

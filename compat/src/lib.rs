@@ -1,13 +1,13 @@
 //! Compatibility guarantees of released versions of Fen. `compat/VERSION` records them, and tests check the
 //! current sources against them. README.md lists the guarantees, the test for each, and how to add a release.
 //!
-//! This crate contains the shared test helpers: directories, externally visible names ([`words`]) and file
+//! This crate contains the shared test helpers: directories, externally visible names ([`externally_visible_names`]) and file
 //! formats ([`formats`]).
 
 pub mod formats;
 mod words;
 
-pub use words::words;
+pub use words::externally_visible_names;
 
 use std::path::{Path, PathBuf};
 

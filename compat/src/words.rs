@@ -19,7 +19,7 @@ const INTERNAL_DIRECTORIES: &[&str] =
 ///
 /// # Errors
 /// Returns an error if a file cannot be read or is not valid Rust.
-pub fn words(directory: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
+pub fn externally_visible_names(directory: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
     let mut words = BTreeSet::new();
     let mut directories = vec![directory.to_owned()];
     while let Some(directory) = directories.pop() {
@@ -76,7 +76,7 @@ fn snake_case(name: &str) -> String {
 
 /// Collects field or variant names. Each follows any attributes and precedes `:`, `,`, `=`, a group or the
 /// end.
-fn collect_from_body(body: TokenStream, words: &mut BTreeSet<String>) {
+fn collect_field_and_variant_names(body: TokenStream, words: &mut BTreeSet<String>) {
     let mut is_at_name = true;
     // Commas inside angle brackets separate type parameters, not fields.
     let mut depth = 0_i32;
@@ -115,7 +115,7 @@ fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<St
                 }
                 if group.delimiter() == Delimiter::Brace {
                     if is_serde && is_type {
-                        collect_from_body(group.stream(), words);
+                        collect_field_and_variant_names(group.stream(), words);
                     }
                     (is_serde, is_type) = (in_response_macro, false);
                 }

@@ -97,7 +97,7 @@ fn bytes(disk: &dyn Disk, path: &Path) -> Vec<u8> {
 }
 
 /// Returns the version number that follows a file's magic bytes.
-fn number(bytes: &[u8]) -> u32 {
+fn format_version(bytes: &[u8]) -> u32 {
     u32::from_le_bytes(*bytes[8..].first_chunk().unwrap())
 }
 
@@ -155,14 +155,14 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
 
     // A behaviour version is activated by a log entry and stored in checkpoints.
     let behaviour = Behaviour::NEWEST;
-    let log_number = format!("log {}.{}.{behaviour}", fen_ledger::DATA_FORMAT, number(&log));
+    let log_number = format!("log {}.{}.{behaviour}", fen_ledger::DATA_FORMAT, format_version(&log));
     let checkpoint =
-        format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", number(&manifest));
+        format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", format_version(&manifest));
     vec![
         (log_number, log),
         (checkpoint, [manifest, pages].concat()),
-        (format!("segment {}", number(&segment)), segment),
-        (format!("id-index {}", number(&run)), run),
+        (format!("segment {}", format_version(&segment)), segment),
+        (format!("id-index {}", format_version(&run)), run),
     ]
 }
 

@@ -9,11 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// A third crate must choose a more specific name.
-const CRATES_MAX: usize = 2;
+const CRATES_PER_TYPE_NAME_MAX: usize = 2;
 
 /// Names that could mean anything. Good examples are `StatementRow`, `SearchRequest`, `LogPosition`,
 /// `ShardReader` and `ExecuteError`.
-const VAGUE: &[&str] = &[
+const VAGUE_TYPE_NAMES: &[&str] = &[
     "Acquaintances",
     "Aside",
     "Asked",
@@ -77,7 +77,7 @@ fn declared_type(line: &str) -> Option<&str> {
 }
 
 /// Maps each type name to the crates that declare it.
-fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
+fn crates_by_type_name() -> BTreeMap<String, BTreeSet<PathBuf>> {
     let workspace = workspace();
     let (mut files, mut types) = (Vec::new(), BTreeMap::<String, BTreeSet<PathBuf>>::new());
     for directory in ["ledger", "cluster", "loadgen", "ops", "xtask"] {
@@ -95,15 +95,16 @@ fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
 
 #[test]
 fn no_type_name_is_declared_in_more_than_two_crates() {
-    let types = types();
+    let types = crates_by_type_name();
     assert!(types.len() > 1_000, "too few types found: check the source paths");
-    let overused: Vec<_> = types.iter().filter(|(_, packages)| packages.len() > CRATES_MAX).collect();
+    let overused: Vec<_> =
+        types.iter().filter(|(_, packages)| packages.len() > CRATES_PER_TYPE_NAME_MAX).collect();
     assert!(overused.is_empty(), "give these types more specific names: {overused:#?}");
 }
 
 #[test]
 fn no_type_has_a_vague_name() {
-    let types = types();
-    let vague: Vec<_> = VAGUE.iter().filter_map(|name| types.get_key_value(*name)).collect();
+    let types = crates_by_type_name();
+    let vague: Vec<_> = VAGUE_TYPE_NAMES.iter().filter_map(|name| types.get_key_value(*name)).collect();
     assert!(vague.is_empty(), "give these types descriptive names: {vague:#?}");
 }

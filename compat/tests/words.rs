@@ -1,7 +1,7 @@
 //! Checks that no externally visible name of a release has been removed. See `fen_kept::words`, and
 //! `openapi.json` for REST.
 
-use fen_kept::{missing_entries, releases, words, workspace};
+use fen_kept::{externally_visible_names, missing_entries, releases, workspace};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -12,7 +12,7 @@ fn read_text(path: &Path) -> String {
 
 #[test]
 fn no_released_name_is_removed() {
-    let current = words(&workspace()).expect("failed to read the sources");
+    let current = externally_visible_names(&workspace()).expect("failed to read the sources");
     for release in releases() {
         let file = release.join("words.txt");
         let released = read_text(&file);
@@ -38,7 +38,7 @@ struct Comparison<'a> {
     old: &'a Value,
     new: &'a Value,
     /// Pairs of references that have been or are being compared, and where.
-    seen: BTreeSet<([String; 2], Context)>,
+    seen: BTreeSet<([String; 2], SchemaUsage)>,
     missing_paths: Vec<String>,
 }
 
@@ -53,17 +53,17 @@ fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
 
 /// Whether clients send or receive a part of the description. A named schema can be used in both ways.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Context {
+enum SchemaUsage {
     Request,
     Response,
     Definition,
 }
 
-fn context_of(location: &str) -> Context {
+fn schema_usage_of(location: &str) -> SchemaUsage {
     match (location.starts_with("/paths/"), location.contains("/responses/")) {
-        (true, false) => Context::Request,
-        (true, true) => Context::Response,
-        (false, _) => Context::Definition,
+        (true, false) => SchemaUsage::Request,
+        (true, true) => SchemaUsage::Response,
+        (false, _) => SchemaUsage::Definition,
     }
 }
 
@@ -75,7 +75,7 @@ fn incompatible_requirements(old: &Value, new: &Value, location: &str) -> Vec<St
         fields.chain((part["required"] == true).then_some("itself")).map(str::to_owned).collect()
     };
     let (old, new) = (required(old), required(new));
-    if context_of(location) == Context::Response {
+    if schema_usage_of(location) == SchemaUsage::Response {
         return old.difference(&new).map(|field| format!("{location}: {field} became optional")).collect();
     }
     let is_new = |field: &&String| !(location.ends_with(ALWAYS_REQUIRED.0) && *field == ALWAYS_REQUIRED.1);
@@ -92,12 +92,12 @@ fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Co
     }
     if [old, new].iter().any(|part| reference(part).is_some()) {
         let pair = [old, new].map(|part| reference(part).unwrap_or(location).to_owned());
-        if comparison.seen.insert((pair, context_of(location))) {
+        if comparison.seen.insert((pair, schema_usage_of(location))) {
             collect_missing(resolve(comparison.old, old), resolve(comparison.new, new), location, comparison);
         }
         return;
     }
-    if context_of(location) != Context::Definition {
+    if schema_usage_of(location) != SchemaUsage::Definition {
         comparison.missing_paths.extend(incompatible_requirements(old, new, location));
     }
     match (old, new) {

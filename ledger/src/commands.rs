@@ -29,7 +29,7 @@ fn loans(command: &LoanCommand, now: impl Fn() -> Timestamp) -> Prepared {
 }
 
 fn agreements(command: &AgreementCommand, now: impl Fn() -> Timestamp) -> Prepared {
-    match command.rejection() {
+    match command.encoding_rejection() {
         Some(status) => Err(Reply::Agreements(vec![Outcome { timestamp: now(), status }])),
         None => Ok(Body::Agreements(command.encode())),
     }

@@ -8,7 +8,7 @@ use fen_book::microfinance::{
     CROSS_SHARD_GUARANTEE_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
     TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
-use fen_book::purpose::REMAINDER_CODE;
+use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income};
 use fen_book::{AccountId, Transfer};
 
@@ -20,7 +20,7 @@ const POSTINGS: [(u16, &str); 15] = [
     (ACCRUED_CODE, "interest accrued"),
     (CHARGES_CODE, "account charges"),
     (SWEEP_CODE, "swept"),
-    (REMAINDER_CODE, "rest under a spending rule"),
+    (RULE_REMAINDER_TRANSFER_CODE, "rest under a spending rule"),
     (DISCOUNT_CODE, "earned on a receivable"),
     (TAKINGS_DISBURSEMENT_CODE, "takings loan disbursed"),
     (TAKINGS_SHARE_CODE, "loan repayment from sale"),

@@ -11,7 +11,7 @@ pub use fen_book::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
 };
 pub use fen_book::microfinance::{
-    CollateralKind, CoverPolicy, MicrofinanceAction, MicrofinanceStatus, TakingsTerms,
+    CollateralKind, MicrofinanceAction, MicrofinanceStatus, ProvisionCoverPolicy, TakingsTerms,
 };
 
 impl Ledger {

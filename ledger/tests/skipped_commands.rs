@@ -7,7 +7,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
-use fen_book::planted::plant;
+use fen_book::planted::inject_assertion_failure;
 use fen_ledger::{
     Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, Ledger, LedgerCode,
     LedgerError, Options, SkippedCommand, SystemClock, Transfer, TransferId,
@@ -61,7 +61,7 @@ fn failing_command_is_skipped_without_affecting_others() {
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
     ledger.create_transfers(&[transfer(1)]).unwrap();
-    plant(FAILING_ID);
+    inject_assertion_failure(FAILING_ID);
     // All are in flight together. Commands behind the failing one still get their results.
     let tickets = [2, FAILING_ID, 3, 4].map(|id| ledger.submit(Body::Transfers(vec![transfer(id)])).unwrap());
     let [before, failed, after, last] = tickets.map(fen_ledger::Ticket::wait);
@@ -94,7 +94,7 @@ fn unlisted_failure_is_detected_during_replay() {
     ledger.create_transfers(&[transfer(FAILING_ID)]).unwrap();
     ledger.create_transfers(&[transfer(2)]).unwrap();
     drop(ledger);
-    plant(FAILING_ID);
+    inject_assertion_failure(FAILING_ID);
     let ledger = open(&disk);
     assert_eq!(ops(&ledger.skipped_commands()), ["create_transfers"]);
     assert_eq!(paid(&ledger), 1);
@@ -107,7 +107,7 @@ fn checkpoints_continue_after_a_failure_during_one() {
     const FAILING_ID: u128 = 0xfa11_0003;
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
-    plant(FAILING_ID);
+    inject_assertion_failure(FAILING_ID);
     let mut id = 0;
     let mut post = |ledger: &Ledger, count: u128| {
         for _ in 0..count {
@@ -165,7 +165,7 @@ fn day_end_quarantines_only_the_failing_loan() {
         }
     };
     ledger.loans(&LoanCommand::Orders([(21, 11), (22, FAILING_ID), (23, 13)].map(lend).to_vec())).unwrap();
-    plant(FAILING_ID);
+    inject_assertion_failure(FAILING_ID);
     let through = date("2026-02-10");
     let closed = loop {
         let reply = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();

@@ -30,7 +30,7 @@ use crate::run_dir::RunDir;
 use crate::target::Cluster;
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use faults::{FaultInjector, Rng};
-use fen_cluster::local::{Hosts, Layout, LocalCluster};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use sandbox::Sandbox;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -145,12 +145,15 @@ fn run_rounds(
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODES, &small_disk_path)).transpose()?;
-    let port =
-        Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-    let hosts = sandbox.as_ref().map_or(Hosts::Loopback, |_| Hosts::From(sandbox::FIRST_NODE_ADDRESS));
-    let layout = Layout { nodes: NODES, port, is_plaintext: sandbox.is_none(), hosts };
+    let port = LocalClusterLayout::free_port(NODES)
+        .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+    let hosts = sandbox
+        .as_ref()
+        .map_or(NodeIpAssignment::Loopback, |_| NodeIpAssignment::From(sandbox::FIRST_NODE_ADDRESS));
+    let layout = LocalClusterLayout { nodes: NODES, port, is_plaintext: sandbox.is_none(), hosts };
     let launchers = sandbox.as_ref().map(Sandbox::launchers).unwrap_or_default();
-    let processes = LocalCluster::start_with_launchers(launchers, program, &layout.files(run_dir)?)?;
+    let processes =
+        LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
     let workload = Workload {
         seed: config.seed,
         accounts: 1_000,

@@ -18,7 +18,7 @@ use fen_credit::sample::{self, SampleRng};
 use fen_credit::{Decider, FileError, Model, Policy};
 use fen_ledger::{AccountId, EVENTS_MAX};
 use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode};
-use fen_workflows::credit::case::Case;
+use fen_workflows::credit::case::CreditApplication;
 use std::fmt::Write as _;
 
 /// Number of model features, as used by a lender in the city.
@@ -128,7 +128,8 @@ impl Applicants {
         let cases: Vec<u64> = cases.collect();
         let mut mismatches = Vec::new();
         for chunk in cases.chunks(LOANS_MAX) {
-            let ids = chunk.iter().map(|case| Case::derive_id(&self.id(*case), "loan")).collect();
+            let ids =
+                chunk.iter().map(|case| CreditApplication::derive_id(&self.id(*case), "loan")).collect();
             for (case, found) in chunk.iter().zip(target.connection().run_report(report_query::Loans(ids))?) {
                 let actual = found.map(|loan| (loan.account_id, loan.drawn.0));
                 if actual != Some((self.account(*case).to_string(), i128::from(self.amount(*case)))) {

@@ -12,7 +12,7 @@ use crate::run_dir::RunDir;
 use crate::target::{CONNECTIONS, Cluster, Target};
 use crate::workload::account_id;
 use fen_api::Client;
-use fen_cluster::local::{Hosts, Layout, LocalCluster};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use fen_ledger::Ledger;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -89,11 +89,16 @@ impl Deployment {
         if plan.is_embedded() {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
-        let port = Layout::free_port(plan.replicas)
+        let port = LocalClusterLayout::free_port(plan.replicas)
             .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
         let has_tls = plan.hosting == Hosting::TlsServers;
-        let layout = Layout { nodes: plan.replicas, port, is_plaintext: !has_tls, hosts: Hosts::Loopback };
-        let processes = LocalCluster::start(host.program, &layout.files(data_dir.path())?)?;
+        let layout = LocalClusterLayout {
+            nodes: plan.replicas,
+            port,
+            is_plaintext: !has_tls,
+            hosts: NodeIpAssignment::Loopback,
+        };
+        let processes = LocalCluster::start(host.program, &layout.ensure_config_files(data_dir.path())?)?;
         let cluster = Cluster::connect_clients(plan.reserved_connections(), &|| Ok(processes.client()?))?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
         Ok(Self::Nodes { processes: Mutex::new(processes), cluster, data_dir, has_tls })
@@ -168,7 +173,7 @@ impl Deployment {
             Self::InProcess(..) | Self::External { .. } => {
                 Usage { cpu: process_cpu(), ..Usage::of_all(&[std::process::id()]) }
             }
-            Self::Nodes { processes, .. } => Usage::of_all(&locked(processes).processes()),
+            Self::Nodes { processes, .. } => Usage::of_all(&locked(processes).process_ids()),
         }
     }
 

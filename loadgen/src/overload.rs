@@ -19,7 +19,7 @@ use affinity::SeparateCpus;
 use fen_api::error::default_code;
 use fen_api::wire::ledger_client::LedgerClient;
 use fen_api::{ErrorCode, records, wire};
-use fen_cluster::local::{Hosts, Layout, LocalCluster};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
 use fen_ledger::{Account, AccountId, Amount, Code, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
 use serde::Serialize;
 use std::fmt;
@@ -271,9 +271,10 @@ pub fn run(
         return Err(LoadError::Parameter(format!("--batch must be 1 to {EVENTS_MAX}")));
     }
     let data_dir = RunDir::open(plan.data)?;
-    let port = Layout::free_port(3).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-    let layout = Layout { nodes: 3, port, is_plaintext: true, hosts: Hosts::Loopback };
-    let processes = LocalCluster::start_quietly(program, &layout.files(data_dir.path())?)?;
+    let port = LocalClusterLayout::free_port(3)
+        .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+    let layout = LocalClusterLayout { nodes: 3, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
+    let processes = LocalCluster::start_quietly(program, &layout.ensure_config_files(data_dir.path())?)?;
     let admin = Cluster::connect_local(&processes)?;
     admin.block_on(processes.bootstrap(1))?;
     let ids: Vec<AccountId> = (0..ACCOUNTS).map(account_id).collect();

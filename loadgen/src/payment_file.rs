@@ -4,7 +4,7 @@ use crate::error::{LoadError, LoadResult};
 use fen_book::batches::{BatchOrder, BatchProgress};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::PaymentLedger;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -41,7 +41,7 @@ impl FileSubmission<'_> {
         on_progress: &dyn Fn(u64),
     ) -> LoadResult<FileResult> {
         let Self { path, name, today, .. } = *self;
-        let rules = Rules::parse(self.rules).map_err(|reason| process_error(&reason))?;
+        let rules = PaymentFileRules::parse(self.rules).map_err(|reason| process_error(&reason))?;
         let submission = Submission {
             by: "bench",
             message_id: Some(name),

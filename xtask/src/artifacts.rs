@@ -15,7 +15,7 @@ pub(crate) struct Artifact {
 }
 
 /// Returns the string value of the first occurrence of a key.
-fn value<'a>(message: &'a str, key: &str) -> Option<&'a str> {
+fn json_string_value<'a>(message: &'a str, key: &str) -> Option<&'a str> {
     let (_, rest) = message.split_once(&format!("\"{key}\":\""))?;
     rest.split('"').next()
 }
@@ -27,15 +27,15 @@ fn package_directory(manifest: &str) -> Option<PathBuf> {
 impl Artifact {
     /// Parses a line of cargo's `--message-format=json` output. Returns `None` if it describes no executable.
     pub(crate) fn parse(message: &str) -> Option<Self> {
-        let program = PathBuf::from(value(message, "executable")?);
+        let program = PathBuf::from(json_string_value(message, "executable")?);
         // Both the target and its profile have a `test` field: whether the target has tests, and whether this
         // build is of those tests.
         let (_, target) = message.split_once("\"target\":")?;
         let (_, profile) = message.split_once("\"profile\":")?;
         let (profile, _) = profile.split_once('}')?;
         Some(Self {
-            directory: package_directory(value(message, "manifest_path")?)?,
-            name: value(target, "name")?.to_owned(),
+            directory: package_directory(json_string_value(message, "manifest_path")?)?,
+            name: json_string_value(target, "name")?.to_owned(),
             is_test: profile.contains("\"test\":true"),
             program,
         })
@@ -46,10 +46,14 @@ impl Artifact {
 pub(crate) fn programs(metadata: &str) -> BTreeSet<(PathBuf, String)> {
     let mut programs = BTreeSet::new();
     for package in metadata.split("{\"name\":").filter(|package| package.contains("\"targets\":[")) {
-        let Some(directory) = value(package, "manifest_path").and_then(package_directory) else { continue };
+        let Some(directory) = json_string_value(package, "manifest_path").and_then(package_directory) else {
+            continue;
+        };
         for target in package.split("{\"kind\":[\"").skip(1) {
             if target.starts_with("bin\"") || target.starts_with("example\"") {
-                programs.extend(value(target, "name").map(|name| (directory.clone(), name.to_owned())));
+                programs.extend(
+                    json_string_value(target, "name").map(|name| (directory.clone(), name.to_owned())),
+                );
             }
         }
     }

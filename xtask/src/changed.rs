@@ -103,7 +103,7 @@ fn git(arguments: &[&str]) -> Result<String, ExitCode> {
 
 /// Returns the directories of the packages to test, based on the changes since `base` or since the merge base
 /// with `origin/main`.
-pub(crate) fn packages(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode> {
+pub(crate) fn packages_to_test(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode> {
     let base = match base {
         Some(base) => base.to_owned(),
         None => git(&["merge-base", "HEAD", "origin/main"])?.trim().to_owned(),

@@ -1,16 +1,18 @@
 //! `cargo xtask clients`: lints and tests the client libraries. A missing tool is installed, or the task
 //! fails.
 
-use crate::{call, cargo, command, debug_binary, install_packages, program, test_command};
+use crate::{
+    cargo, command, debug_binary, find_or_build_program, install_packages, run_program, test_command,
+};
 use std::ffi::OsStr;
 use std::process::ExitCode;
 
-const GO: &str = "cluster/clients/go";
-const NODE: &str = "cluster/clients/node";
+const GO_CLIENT_DIR: &str = "cluster/clients/go";
+const TYPESCRIPT_CLIENT_DIR: &str = "cluster/clients/node";
 /// The TypeScript linter. It is not a dependency of the package, so that users who build the package do not
 /// download it.
-const BIOME: &str = "@biomejs/biome@2.6.11";
-const NODE_TOOLS: &str = "target/node-tools";
+const BIOME_LINTER_PACKAGE: &str = "@biomejs/biome@2.6.11";
+const NPM_TOOLS_DIR: &str = "target/node-tools";
 /// The example of `fen-api` that connects the Rust client to the conformance suite.
 const RUST_DRIVER: &str = "conformance_driver";
 
@@ -26,13 +28,17 @@ pub(crate) fn check(arguments: &[String]) -> Result<(), ExitCode> {
     install_toolchains()?;
     lint_go()?;
     lint_typescript()?;
-    let (program, options) = program(arguments, &[])?;
+    let (program, options) = find_or_build_program(arguments, &[])?;
     // The packages and features of the tests, so that their build is reused.
     let selection = test_command()?;
     cargo(&[&["build"], &selection[1..], &["--example", RUST_DRIVER]].concat())?;
     let driver = debug_binary("examples").join(RUST_DRIVER);
     let check = ["-B", "cluster/clients/check.py", "--rust-driver"].map(OsStr::new);
-    call("python3", check.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options), None)
+    run_program(
+        "python3",
+        check.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options),
+        None,
+    )
 }
 
 pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
@@ -45,23 +51,35 @@ pub(crate) fn install_toolchains() -> Result<(), ExitCode> {
 
 fn lint_go() -> Result<(), ExitCode> {
     // `gofmt -l` exits with 0 even if it lists files.
-    let format = command("gofmt").args(["-l", GO]).output().map_err(cannot_start)?;
+    let format = command("gofmt").args(["-l", GO_CLIENT_DIR]).output().map_err(cannot_start)?;
     if !format.status.success() || !format.stdout.is_empty() {
-        eprintln!("gofmt -l {GO}:\n{}", String::from_utf8_lossy(&[format.stdout, format.stderr].concat()));
+        eprintln!(
+            "gofmt -l {GO_CLIENT_DIR}:\n{}",
+            String::from_utf8_lossy(&[format.stdout, format.stderr].concat())
+        );
         return Err(ExitCode::FAILURE);
     }
-    run_in(GO, "go", &["vet", "./..."])
+    run_in(GO_CLIENT_DIR, "go", &["vet", "./..."])
 }
 
 fn lint_typescript() -> Result<(), ExitCode> {
-    call(
+    run_program(
         "npm",
-        ["install", "--no-audit", "--no-fund", "--loglevel=error", "--prefix", NODE_TOOLS, BIOME],
+        [
+            "install",
+            "--no-audit",
+            "--no-fund",
+            "--loglevel=error",
+            "--prefix",
+            NPM_TOOLS_DIR,
+            BIOME_LINTER_PACKAGE,
+        ],
         None,
     )?;
     // Biome reads its configuration from the working directory.
-    let biome = std::path::absolute(format!("{NODE_TOOLS}/node_modules/.bin/biome")).map_err(cannot_start)?;
-    run_in(NODE, &biome.to_string_lossy(), &["lint", "--error-on-warnings"])
+    let biome =
+        std::path::absolute(format!("{NPM_TOOLS_DIR}/node_modules/.bin/biome")).map_err(cannot_start)?;
+    run_in(TYPESCRIPT_CLIENT_DIR, &biome.to_string_lossy(), &["lint", "--error-on-warnings"])
 }
 
 fn run_in(directory: &str, program: &str, arguments: &[&str]) -> Result<(), ExitCode> {

@@ -78,7 +78,7 @@ const fn step(arguments: &'static [&'static str]) -> CargoStep {
 
 /// The test command. It excludes only the comparison and export packages. All the rest use one command,
 /// because each different package selection would cause a large rebuild.
-const TEST: &[&str] = &[
+const CARGO_TEST_ARGUMENTS: &[&str] = &[
     "test",
     "--locked",
     "--workspace",
@@ -95,7 +95,7 @@ const CI_FEATURES: &str = "--features=fen-loadgen/chaos,fen-sim/planted,fen/s3,f
 /// The tests of every package, with the optional features.
 const TEST_WITH_FEATURES: &[&str] = &["test", "--locked", "--workspace", CI_FEATURES];
 
-const LINT: &[CargoStep] = &[
+const LINT_STEPS: &[CargoStep] = &[
     step(&["fmt", "--all", "--check"]),
     step(&["clippy", "--locked", "--workspace", "--all-targets", CI_FEATURES, "--", "--deny", "warnings"]),
     // The workspace always enables the default features, which an embedding program can turn off.
@@ -115,12 +115,12 @@ const DOCUMENTED_PROGRAMS: [&str; 9] = [
     "xtask",
 ];
 
-const FIX: &[CargoStep] = &[
+const AUTO_FIX_STEPS: &[CargoStep] = &[
     step(&["clippy", "--workspace", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"]),
     step(&["fmt", "--all"]),
 ];
 
-const BLESS: &[CargoStep] = &[
+const UPDATE_GOLDEN_FILES_STEPS: &[CargoStep] = &[
     CargoStep {
         arguments: &["test", "--package", "fen-script", "--test", "scripts", "model_matches_golden_output"],
         variable: Some(("FEN_BLESS", "1")),
@@ -135,7 +135,7 @@ const BLESS: &[CargoStep] = &[
 /// Checks formatting, runs clippy on every target and builds the API docs of every package.
 fn lint() -> Result<(), ExitCode> {
     install_kafka_client()?;
-    run_steps(LINT)?;
+    run_steps(LINT_STEPS)?;
     build_api_docs()
 }
 
@@ -180,7 +180,7 @@ fn install() -> Result<(), ExitCode> {
 /// The cargo command that builds the tests. Installs the library that their optional features need.
 fn test_command() -> Result<&'static [&'static str], ExitCode> {
     if std::env::var_os("FEN_TEST_FEATURES").is_none() {
-        return Ok(TEST);
+        return Ok(CARGO_TEST_ARGUMENTS);
     }
     install_kafka_client()?;
     Ok(TEST_WITH_FEATURES)
@@ -193,7 +193,7 @@ fn test(arguments: &[String]) -> Result<(), ExitCode> {
         [] => tests::run(all, None),
         [no_run] if no_run == "--no-run" => run(tests::cargo().args(all).arg(no_run)),
         [changed, base @ ..] if changed == "--changed" && base.len() < 2 => {
-            tests::run(all, Some(&changed::packages(base.first().map(String::as_str))?))
+            tests::run(all, Some(&changed::packages_to_test(base.first().map(String::as_str))?))
         }
         _ => {
             eprintln!("{USAGE}");
@@ -218,7 +218,7 @@ fn command(program: &str) -> Command {
 }
 
 /// Runs a program to completion. On failure, returns its exit code.
-fn call(
+fn run_program(
     program: &str,
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
     variables: impl IntoIterator<Item = (&'static str, &'static str)>,
@@ -241,7 +241,7 @@ fn run(command: &mut Command) -> Result<(), ExitCode> {
 }
 
 fn cargo(arguments: &[&str]) -> Result<(), ExitCode> {
-    call(env!("CARGO"), arguments, None)
+    run_program(env!("CARGO"), arguments, None)
 }
 
 /// Returns the path of a program in cargo's debug output directory.
@@ -253,7 +253,10 @@ fn debug_binary(program: &str) -> PathBuf {
 
 /// Returns the program given with `--program`, or else builds `fen` with these cargo arguments. Also returns
 /// the remaining arguments.
-fn program<'a>(arguments: &'a [String], build: &[&str]) -> Result<(PathBuf, Vec<&'a OsStr>), ExitCode> {
+fn find_or_build_program<'a>(
+    arguments: &'a [String],
+    build: &[&str],
+) -> Result<(PathBuf, Vec<&'a OsStr>), ExitCode> {
     let flag_index = arguments.iter().position(|argument| argument == "--program");
     let specified = flag_index.and_then(|flag_index| arguments.get(flag_index + 1));
     let is_passthrough =
@@ -268,7 +271,12 @@ fn program<'a>(arguments: &'a [String], build: &[&str]) -> Result<(PathBuf, Vec<
 }
 
 /// Runs an optimised build of a workspace tool, passing it the arguments that are not for cargo.
-fn tool(package: &str, program: &str, features: &[&str], arguments: &[String]) -> Result<(), ExitCode> {
+fn run_workspace_tool(
+    package: &str,
+    program: &str,
+    features: &[&str],
+    arguments: &[String],
+) -> Result<(), ExitCode> {
     let run = ["run", "--profile", "ci", "--locked", "--package", package, "--bin", program];
     let passthrough = arguments.iter().map(String::as_str);
     cargo(&run.iter().chain(features).copied().chain(["--"]).chain(passthrough).collect::<Vec<_>>())
@@ -277,13 +285,13 @@ fn tool(package: &str, program: &str, features: &[&str], arguments: &[String]) -
 fn simulate(arguments: &[String]) -> Result<(), ExitCode> {
     let with_mutations = arguments.iter().any(|argument| argument == "--planted");
     let features: &[&str] = if with_mutations { &["--features", "planted"] } else { &[] };
-    tool("fen-sim", "fen-sim", features, arguments)
+    run_workspace_tool("fen-sim", "fen-sim", features, arguments)
 }
 
 /// Builds `fen` and runs the chaos test against real processes.
 fn chaos(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&["build", "--profile", "ci", "--locked", "--package", "fen", "--bin", "fen"])?;
-    tool("fen-loadgen", "fen-chaos", &["--features", "chaos"], arguments)
+    run_workspace_tool("fen-loadgen", "fen-chaos", &["--features", "chaos"], arguments)
 }
 
 /// Fuzzes the decoders for inputs that crash them.
@@ -291,7 +299,7 @@ fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
     const FUZZ_DIRECTORY: &str = "cluster/testing/fuzz";
     const CORPUS: &str = "target/fuzz/corpus";
     if !arguments.iter().any(|argument| argument == "--coverage") {
-        return tool("fen-fuzz", "fen-fuzz", &[], arguments);
+        return run_workspace_tool("fen-fuzz", "fen-fuzz", &[], arguments);
     }
     // Reuse the test build: this step only writes a few files.
     cargo(&["run", "--locked", "--package", "fen-fuzz", "--", "--seeds", CORPUS])?;
@@ -310,7 +318,11 @@ fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
     ];
     // Coverage instrumentation is built into every compiler release. At the tests' optimisation level the
     // build takes a third of the time, and there is no unsafe code here that would need a sanitizer.
-    call(env!("CARGO"), run.into_iter().chain(["decoders", CORPUS, "--", &time]), [("RUSTC_BOOTSTRAP", "1")])
+    run_program(
+        env!("CARGO"),
+        run.into_iter().chain(["decoders", CORPUS, "--", &time]),
+        [("RUSTC_BOOTSTRAP", "1")],
+    )
 }
 
 /// Installs third-party Python tools into `target/python`.
@@ -318,16 +330,16 @@ fn install_tools(requirements: &str) -> Result<(), ExitCode> {
     // CI runs the installation for several checks concurrently.
     let lock = std::fs::create_dir_all("target").and_then(|()| std::fs::File::create("target/python.lock"));
     let _lock_guard = lock.and_then(|lock| lock.lock().map(|()| lock));
-    call("python3", ["-m", "venv", "target/python"], None)?;
-    call("target/python/bin/pip", ["install", "--quiet", "-r", requirements], None)
+    run_program("python3", ["-m", "venv", "target/python"], None)?;
+    run_program("target/python/bin/pip", ["install", "--quiet", "-r", requirements], None)
 }
 
 /// Validates the messages sent to banks against their schemas, and parses them with third-party libraries.
 fn check_messages() -> Result<(), ExitCode> {
     install_tools("ledger/banking/payments/check/requirements.txt")?;
-    let (program, _) = program(&[], &[])?;
+    let (program, _) = find_or_build_program(&[], &[])?;
     let check = [OsStr::new("ledger/banking/payments/check/check.py"), program.as_os_str()];
-    call("target/python/bin/python", check, None)
+    run_program("target/python/bin/python", check, None)
 }
 
 /// Installs Debian's Chromium, and Chinese fonts for printed documents, if they are missing.
@@ -353,9 +365,9 @@ fn install_kafka_client() -> Result<(), ExitCode> {
 
 fn install_packages(names: &[&str]) -> Result<(), ExitCode> {
     let noninteractive = [("DEBIAN_FRONTEND", "noninteractive")];
-    call("apt-get", ["update", "--quiet"], noninteractive)?;
+    run_program("apt-get", ["update", "--quiet"], noninteractive)?;
     let install = ["install", "--quiet", "--yes", "--no-install-recommends"];
-    call("apt-get", install.iter().chain(names), noninteractive)
+    run_program("apt-get", install.iter().chain(names), noninteractive)
 }
 
 /// Runs the console's browser tests.
@@ -364,12 +376,12 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
         install_browser()?;
     }
     install_tools("cluster/console/check/requirements.txt")?;
-    let (program, mut passthrough) = program(arguments, &[])?;
+    let (program, mut passthrough) = find_or_build_program(arguments, &[])?;
     passthrough.retain(|argument| *argument != "--install");
     for check in ["browser.py", "day.py"] {
         let check = PathBuf::from("cluster/console/check").join(check);
         let check_arguments = [check.as_os_str(), program.as_os_str()];
-        call(
+        run_program(
             "target/python/bin/python",
             check_arguments.into_iter().chain(passthrough.iter().copied()),
             None,
@@ -385,10 +397,10 @@ fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
         install_kafka_client()?;
     }
     let (program, passthrough) =
-        program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
+        find_or_build_program(arguments, &["--package", "fen-relay", "--features", "fen-relay/kafka"])?;
     let check = [OsStr::new("ops/relay/check/check.py"), OsStr::new("--fen"), program.as_os_str()];
     let check = check.into_iter().chain(passthrough);
-    call("target/python/bin/python", check, None)
+    run_program("target/python/bin/python", check, None)
 }
 
 /// Checks that third-party tools can read the exports.
@@ -398,11 +410,11 @@ fn check_exports() -> Result<(), ExitCode> {
     let (fen, parquet) = (debug_binary("fen"), debug_binary("fen-parquet"));
     let check = ["ops/export/check/tools.py", "--fen"].map(OsStr::new);
     let tools = [fen.as_os_str(), OsStr::new("--parquet"), parquet.as_os_str()];
-    call("target/python/bin/python", check.into_iter().chain(tools), None)
+    run_program("target/python/bin/python", check.into_iter().chain(tools), None)
 }
 
 /// Packages one binary. Builds it with the `dist` profile unless one is specified.
-fn pack(arguments: &[String]) -> Result<(), ExitCode> {
+fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
     let specified = arguments.iter().skip_while(|argument| *argument != "--program").nth(1);
     if specified.is_none() {
         cargo(&[
@@ -433,16 +445,16 @@ fn record_release(arguments: &[String]) -> Result<(), ExitCode> {
         return Err(ExitCode::from(2));
     };
     cargo(&["build", "--locked", "--package", "fen", "--bin", "fen"])?;
-    call("compat/make/release", [version.as_str()], None)
+    run_program("compat/make/release", [version.as_str()], None)
 }
 
 /// Runs mutation testing: changes the code and checks that a test fails.
-fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
+fn run_mutation_tests(arguments: &[String]) -> Result<(), ExitCode> {
     /// A sample is one of this many partitions.
-    const PARTS: u64 = 100;
+    const MUTANT_PARTITION_COUNT: u64 = 100;
     let seed = arguments.iter().skip_while(|argument| *argument != "--seed").nth(1);
     let seed: u64 = seed.and_then(|seed| seed.parse().ok()).unwrap_or_else(|| u64::from(std::process::id()));
-    let part = format!("{}/{PARTS}", seed % PARTS);
+    let part = format!("{}/{MUTANT_PARTITION_COUNT}", seed % MUTANT_PARTITION_COUNT);
     let package =
         arguments.iter().find(|argument| argument.starts_with("fen-")).map_or("fen-book", String::as_str);
     let all = ["mutants", "--package", package, "--output", "target"];
@@ -456,7 +468,7 @@ fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
 /// Injects bugs that would cost a bank money, and reports which checks detect them.
 fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
     let passthrough = arguments.iter().map(OsStr::new);
-    call(
+    run_program(
         "python3",
         [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(passthrough),
         None,
@@ -466,7 +478,7 @@ fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
 fn run_steps(steps: &[CargoStep]) -> Result<(), ExitCode> {
     steps.iter().try_for_each(|step| {
         eprintln!("cargo {}", step.arguments.join(" "));
-        call(env!("CARGO"), step.arguments, step.variable)
+        run_program(env!("CARGO"), step.arguments, step.variable)
     })
 }
 
@@ -477,13 +489,13 @@ fn main() -> ExitCode {
         "test" => test(rest),
         "lint" => lint(),
         "install" => install(),
-        "check" => lint().and_then(|()| tests::run(TEST, None)),
-        "fix" => run_steps(FIX),
-        "bless" => run_steps(BLESS),
+        "check" => lint().and_then(|()| tests::run(CARGO_TEST_ARGUMENTS, None)),
+        "fix" => run_steps(AUTO_FIX_STEPS),
+        "bless" => run_steps(UPDATE_GOLDEN_FILES_STEPS),
         "proto" => cargo(&["run", "--quiet", "--locked", "--package", "fen-api-generate"]),
-        "dist" => pack(rest),
+        "dist" => package_binary(rest),
         "keep" => record_release(rest),
-        "mutants" => mutate(rest),
+        "mutants" => run_mutation_tests(rest),
         "planted" => inject_bugs(rest),
         "sim" => simulate(rest),
         "chaos" => chaos(rest),

@@ -16,19 +16,19 @@ use std::time::Instant;
 /// directories, only their tests run. All packages are still built, because a subset would enable different
 /// features of shared dependencies, and unchanged packages are already cached.
 pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Result<(), ExitCode> {
-    let queue = Queue::default();
+    let queue = TestQueue::default();
     let worker = |kind| {
         while let Some(program) = queue.next(kind) {
             queue.run(&program, kind);
         }
     };
     let built = std::thread::scope(|scope| {
-        scope.spawn(|| worker(Kind::Cluster));
+        scope.spawn(|| worker(SchedulingClass::Cluster));
         let built = build(arguments, only, &queue);
         queue.close(built.is_ok());
         built?;
-        scope.spawn(|| worker(Kind::Other));
-        scope.spawn(|| worker(Kind::Other));
+        scope.spawn(|| worker(SchedulingClass::Other));
+        scope.spawn(|| worker(SchedulingClass::Other));
         crate::run(cargo().args(arguments).arg("--doc").env("RUSTDOC", crate::rustdoc_wrapper()))
     });
     let failed = queue.state().failed.clone();
@@ -51,12 +51,12 @@ pub(crate) fn cargo() -> Command {
 /// The scheduling class of a test binary. Binaries that start nodes trigger elections when starved of CPU, so
 /// they run one at a time, as soon as each is built. All others run concurrently at a lower priority.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum SchedulingClass {
     Cluster,
     Other,
 }
 
-impl Kind {
+impl SchedulingClass {
     fn for_package(directory: &Path) -> Self {
         let starts_nodes = ["cluster", "loadgen", "ops/fen"].iter().any(|name| directory.ends_with(name));
         if starts_nodes { Self::Cluster } else { Self::Other }
@@ -65,7 +65,7 @@ impl Kind {
 
 /// Test binaries waiting to run.
 #[derive(Default)]
-struct Queue {
+struct TestQueue {
     state: Mutex<QueueState>,
     changed: Condvar,
 }
@@ -79,7 +79,7 @@ struct QueueState {
     failed: Vec<PathBuf>,
 }
 
-impl Queue {
+impl TestQueue {
     fn state(&self) -> MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -100,11 +100,13 @@ impl Queue {
     }
 
     /// Waits for the next test binary of this kind.
-    fn next(&self, kind: Kind) -> Option<Artifact> {
+    fn next(&self, kind: SchedulingClass) -> Option<Artifact> {
         let mut state = self.state();
         loop {
-            if let Some(index) =
-                state.ready.iter().position(|program| Kind::for_package(&program.directory) == kind)
+            if let Some(index) = state
+                .ready
+                .iter()
+                .position(|program| SchedulingClass::for_package(&program.directory) == kind)
             {
                 return Some(state.ready.remove(index));
             }
@@ -116,8 +118,8 @@ impl Queue {
     }
 
     /// Runs a test binary and records whether it failed.
-    fn run(&self, test: &Artifact, kind: Kind) {
-        if !passes(test, kind == Kind::Other) {
+    fn run(&self, test: &Artifact, kind: SchedulingClass) {
+        if !run_test_binary(test, kind == SchedulingClass::Other) {
             self.state().failed.push(test.program.clone());
         }
     }
@@ -130,7 +132,7 @@ fn belongs_to(test: &Artifact, packages: &BTreeSet<PathBuf>) -> bool {
 }
 
 /// Builds all tests and queues each one once its package has built the programs that it may start.
-fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) -> Result<(), ExitCode> {
+fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &TestQueue) -> Result<(), ExitCode> {
     let spawn_error = |error: std::io::Error| {
         eprintln!("cannot run cargo: {error}");
         ExitCode::from(3)
@@ -164,7 +166,7 @@ fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) ->
     if cargo.wait().map_err(spawn_error)?.success() { Ok(()) } else { Err(ExitCode::from(101)) }
 }
 
-fn passes(test: &Artifact, is_low_priority: bool) -> bool {
+fn run_test_binary(test: &Artifact, is_low_priority: bool) -> bool {
     let Artifact { directory, program, .. } = test;
     let started_at = Instant::now();
     let mut command = Command::new(if is_low_priority { Path::new("nice") } else { program });

@@ -9,12 +9,12 @@ use std::hint::black_box;
 use std::path::Path;
 
 /// The default number of lines.
-const DEFAULT_LINES: u64 = 1_000_000;
+const DEFAULT_AUDIT_LINE_COUNT: u64 = 1_000_000;
 /// The start of 1 January 2026, and the length of the year.
 const START_MS: u64 = 1_767_225_600_000;
 const YEAR_MS: u64 = 365 * 86_400_000;
 /// Number of customers, accessed in rotation.
-const CUSTOMERS: u64 = 250_000;
+const CUSTOMER_COUNT: u64 = 250_000;
 /// Number of lines between two waits for the disk, so that none is dropped because the queue overflows.
 const FLUSH_INTERVAL_LINES: u64 = 10_000;
 
@@ -30,7 +30,7 @@ fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {
             by: "certificate".into(),
             from: "10.0.0.7".into(),
             op: "read_accounts".into(),
-            about: format!("account {}", 1_000 + line % CUSTOMERS),
+            about: format!("account {}", 1_000 + line % CUSTOMER_COUNT),
             call: "Ledger/LookupPositions".into(),
             ended: "answered".into(),
             ..AuditEntry::default()
@@ -43,15 +43,17 @@ fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {
     log
 }
 
-fn audit(criterion: &mut Criterion) {
-    let lines =
-        std::env::var("FEN_AUDIT_LINES").ok().and_then(|lines| lines.parse().ok()).unwrap_or(DEFAULT_LINES);
+fn bench_audit_log(criterion: &mut Criterion) {
+    let lines = std::env::var("FEN_AUDIT_LINES")
+        .ok()
+        .and_then(|lines| lines.parse().ok())
+        .unwrap_or(DEFAULT_AUDIT_LINE_COUNT);
     let dir = tempfile::tempdir().expect("a folder");
     let log = write_audit_log(dir.path(), lines);
     let query =
         AuditQuery { about: "account 1001".into(), from: "2026-01-01".into(), ..AuditQuery::default() };
     let match_count = log.read(&query).expect("the audit query failed").len();
-    assert_eq!(match_count as u64, lines.div_ceil(CUSTOMERS), "every access to the customer is found");
+    assert_eq!(match_count as u64, lines.div_ceil(CUSTOMER_COUNT), "every access to the customer is found");
     let mut group = criterion.benchmark_group("audit");
     group.sample_size(10);
     group.bench_function(format!("one customer's year among {lines} lines"), |bencher| {
@@ -60,5 +62,5 @@ fn audit(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, audit);
+criterion_group!(benches, bench_audit_log);
 criterion_main!(benches);

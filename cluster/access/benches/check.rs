@@ -5,17 +5,17 @@
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_access::access::AccessCommand;
 use fen_access::check::{ApprovalRole, EventAttributes};
-use fen_access::{Access, AccessChange, Operation, Principal, Role, Scope};
+use fen_access::{AccessChange, AccessControl, Operation, Principal, Role, Scope};
 use std::hint::black_box;
 
 const BATCH: usize = 8_189;
 
 /// A transfer as laid out in a frame: its amount starts at byte 48 and its ledger at byte 112.
-type Record = [u8; 128];
+type EncodedTransfer = [u8; 128];
 
 /// Creates a bank with a thousand tellers, the last of whom is returned and has this scope.
-fn access_with_tellers(scope: &Scope) -> (Access, Principal) {
-    let mut access = Access::default();
+fn access_with_tellers(scope: &Scope) -> (AccessControl, Principal) {
+    let mut access = AccessControl::default();
     let teller = |number: usize| -> Principal { format!("clerk-{number}").parse().expect("a name") };
     for number in 0..1_000 {
         let order = AccessCommand::Grant {
@@ -24,12 +24,12 @@ fn access_with_tellers(scope: &Scope) -> (Access, Principal) {
             scope: scope.clone(),
             person: None,
         };
-        access.change(AccessChange::Order { order, by: None, at: 1, proposal: None }).expect("a grant");
+        access.apply_change(AccessChange::Order { order, by: None, at: 1, proposal: None }).expect("a grant");
     }
     (access, teller(999))
 }
 
-fn attributes_of(record: &Record) -> EventAttributes {
+fn attributes_of(record: &EncodedTransfer) -> EventAttributes {
     let (ledger, amount) = (record[112..116].try_into(), record[48..64].try_into());
     EventAttributes {
         ledger: u32::from_le_bytes(ledger.expect("four bytes")),
@@ -39,9 +39,9 @@ fn attributes_of(record: &Record) -> EventAttributes {
     }
 }
 
-fn authorize(access: &Access, principal: &Principal, records: &[Record]) -> bool {
+fn authorize(access: &AccessControl, principal: &Principal, records: &[EncodedTransfer]) -> bool {
     access
-        .admit(
+        .authorize_events(
             Some(principal),
             ApprovalRole::Maker,
             Operation::CreateTransfers,
@@ -50,7 +50,7 @@ fn authorize(access: &Access, principal: &Principal, records: &[Record]) -> bool
         .is_ok()
 }
 
-fn check(criterion: &mut Criterion) {
+fn bench_authorization(criterion: &mut Criterion) {
     let scope = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
     let mut record = [0; 128];
     record[48] = 100;
@@ -71,5 +71,5 @@ fn check(criterion: &mut Criterion) {
     group.finish();
 }
 
-criterion_group!(benches, check);
+criterion_group!(benches, bench_authorization);
 criterion_main!(benches);

@@ -7,19 +7,19 @@
 //! least two security officers, and grants change only through [proposals](crate::proposal) approved by a
 //! second officer.
 //!
-//! Shards authorise with the same grants. [`Access::update`] returns the changes that a shard's log is
+//! Shards authorise with the same grants. [`AccessControl::next_shard_update`] returns the changes that a shard's log is
 //! missing, in order.
 //!
-//! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`SCOPE_MAX`] ledgers and
+//! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`SCOPE_ENTRIES_MAX`] ledgers and
 //! products per grant.
 
-use crate::check::{ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, Rejection};
+use crate::check::{AccessDenial, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable};
 pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
 use crate::principal::{Principal, PrincipalKind};
 use crate::proposal::{Proposal, ProposalState, Proposals};
 use crate::role::{Permission, Permissions};
-use crate::shard_grants::{Entitlement, HeldRole, Update};
+use crate::shard_grants::{GrantsUpdate, HeldRole, PrincipalRoles};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const GRANTS_MAX: usize = 65_536;
 /// Maximum number of ledgers and products in one grant, so that all of a principal's permissions fit in one
 /// entry of a shard's log.
-pub const SCOPE_MAX: usize = 256;
+pub const SCOPE_ENTRIES_MAX: usize = 256;
 /// The approximate size of a shard log entry that carries several grants.
 const GRANT_UPDATE_BYTES_TARGET: usize = 32 << 10;
 /// Maximum total size of the certificate revocation lists, in bytes: roughly ten thousand certificates.
@@ -35,11 +35,11 @@ pub const REVOCATION_LISTS_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of principals.
 const PRINCIPALS_MAX: usize = 65_000;
 /// Minimum number of security officers, both to start enforcing grants and from then on.
-pub const OFFICERS_MIN: usize = 2;
+pub const SECURITY_OFFICERS_MIN: usize = 2;
 
 /// How strictly grants are enforced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Mode {
+pub enum EnforcementMode {
     /// There are no grants: every authenticated caller may do everything.
     Open,
     /// Grants exist but are not enforced: calls that they would reject are logged and executed.
@@ -48,7 +48,7 @@ pub enum Mode {
     Closed,
 }
 
-impl Mode {
+impl EnforcementMode {
     /// Returns the mode's name.
     pub const fn name(self) -> &'static str {
         match self {
@@ -91,12 +91,12 @@ struct AccessState {
 /// The access control state. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "AccessState", into = "AccessState")]
-pub struct Access {
+pub struct AccessControl {
     kept: AccessState,
     powers: PermissionTable,
 }
 
-impl From<AccessState> for Access {
+impl From<AccessState> for AccessControl {
     fn from(state: AccessState) -> Self {
         let numbered_principals = (1..).zip(&state.principals);
         let mut powers: PermissionTable = numbered_principals
@@ -109,8 +109,8 @@ impl From<AccessState> for Access {
     }
 }
 
-impl From<Access> for AccessState {
-    fn from(access: Access) -> Self {
+impl From<AccessControl> for AccessState {
+    fn from(access: AccessControl) -> Self {
         access.kept
     }
 }
@@ -188,17 +188,17 @@ pub enum AccessChange {
     },
 }
 
-impl Access {
+impl AccessControl {
     /// Applies a change. After an error, the state must be discarded.
     ///
     /// # Errors
     /// Returns a message for the caller if the change is rejected.
-    pub fn change(&mut self, change: AccessChange) -> Result<(), String> {
+    pub fn apply_change(&mut self, change: AccessChange) -> Result<(), String> {
         match change {
             AccessChange::Order { order, by, at, proposal } => {
                 self.apply_access_command(order, by, at, proposal)?;
             }
-            AccessChange::Close { by, at } => self.enforce(by, at)?,
+            AccessChange::Close { by, at } => self.start_enforcement(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
                     return Err(format!(
@@ -242,7 +242,7 @@ impl Access {
     pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), String> {
         let operation = Operation::from_name(&proposal.operation);
         let operation = operation.ok_or_else(|| format!("'{}' is not an operation", proposal.operation))?;
-        if self.mode() == Mode::Closed {
+        if self.mode() == EnforcementMode::Closed {
             self.authorize(Some(by), operation).map_err(|rejection| rejection.to_string())?;
         }
         Ok(())
@@ -257,7 +257,7 @@ impl Access {
         proposal: Option<u64>,
     ) -> Result<(), String> {
         let mut approved_by = None;
-        if self.mode() == Mode::Closed {
+        if self.mode() == EnforcementMode::Closed {
             let content = serde_json::to_string(&order).map_err(|error| error.to_string())?;
             let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
@@ -311,9 +311,9 @@ impl Access {
                 }
             }
         }
-        if self.mode() == Mode::Closed && self.officers() < OFFICERS_MIN {
+        if self.mode() == EnforcementMode::Closed && self.security_officer_count() < SECURITY_OFFICERS_MIN {
             return Err(format!(
-                "at least {OFFICERS_MIN} security officers must remain: grant the role to someone \
+                "at least {SECURITY_OFFICERS_MIN} security officers must remain: grant the role to someone \
                  else first"
             ));
         }
@@ -334,8 +334,8 @@ impl Access {
                 new.principal
             ));
         }
-        if new.scope.ledgers.len() + new.scope.products.len() > SCOPE_MAX {
-            return Err(format!("a grant may list at most {SCOPE_MAX} ledgers and products"));
+        if new.scope.ledgers.len() + new.scope.products.len() > SCOPE_ENTRIES_MAX {
+            return Err(format!("a grant may list at most {SCOPE_ENTRIES_MAX} ledgers and products"));
         }
         // A non-numeric id would not restrict anything.
         if let Some(id) = new.scope.products.iter().find(|id| id.parse::<u128>().is_err()) {
@@ -383,7 +383,7 @@ impl Access {
         Ok(())
     }
 
-    fn enforce(&mut self, by: Principal, at: u64) -> Result<(), String> {
+    fn start_enforcement(&mut self, by: Principal, at: u64) -> Result<(), String> {
         if self.kept.closed.is_some() {
             return Ok(());
         }
@@ -393,10 +393,10 @@ impl Access {
                 "{by} is not a security officer: only a security officer can enforce grants"
             ));
         }
-        let officers = self.officers();
-        if officers < OFFICERS_MIN {
+        let officers = self.security_officer_count();
+        if officers < SECURITY_OFFICERS_MIN {
             return Err(format!(
-                "{OFFICERS_MIN} security officers are required, because one approves the other's \
+                "{SECURITY_OFFICERS_MIN} security officers are required, because one approves the other's \
                  grants; currently: {officers}"
             ));
         }
@@ -406,7 +406,7 @@ impl Access {
     }
 
     /// Returns the number of distinct people who are security officers, counting aliases once.
-    pub fn officers(&self) -> usize {
+    pub fn security_officer_count(&self) -> usize {
         let officers = self.kept.grants.iter().filter(|grant| {
             grant.revoked_at.is_none() && grant.role.permissions().has(Permission::GrantAccess)
         });
@@ -419,11 +419,11 @@ impl Access {
     }
 
     /// Returns how strictly grants are enforced.
-    pub fn mode(&self) -> Mode {
+    pub fn mode(&self) -> EnforcementMode {
         match (&self.kept.closed, self.kept.grants.is_empty()) {
-            (Some(_), _) => Mode::Closed,
-            (None, true) => Mode::Open,
-            (None, false) => Mode::Watched,
+            (Some(_), _) => EnforcementMode::Closed,
+            (None, true) => EnforcementMode::Open,
+            (None, false) => EnforcementMode::Watched,
         }
     }
 
@@ -433,7 +433,7 @@ impl Access {
     }
 
     /// Returns the certificate revocation lists in PEM, or an empty string if none was configured.
-    pub fn revoked(&self) -> &str {
+    pub fn revocation_lists_pem(&self) -> &str {
         &self.kept.revoked
     }
 
@@ -448,7 +448,7 @@ impl Access {
     }
 
     /// Returns the next update for a shard that has applied `since` changes, or `None` if it is up to date.
-    pub fn update(&self, since: u32) -> Option<Update> {
+    pub fn next_shard_update(&self, since: u32) -> Option<GrantsUpdate> {
         let state = &self.kept;
         if since >= state.grants_version {
             return None;
@@ -470,8 +470,11 @@ impl Access {
         let total = missing.len();
         for (changed_at, principal) in missing {
             let roles = roles.remove(principal).unwrap_or_default();
-            let entitlement =
-                Entitlement { who: principal.clone(), person: state.people.get(principal).cloned(), roles };
+            let entitlement = PrincipalRoles {
+                who: principal.clone(),
+                person: state.people.get(principal).cloned(),
+                roles,
+            };
             let length = serde_json::to_vec(&entitlement).map_or(0, |json| json.len());
             if !changed.is_empty() && bytes + length > GRANT_UPDATE_BYTES_TARGET {
                 break;
@@ -481,7 +484,7 @@ impl Access {
         }
         let is_last = changed.len() == total;
         let version = if is_last { state.grants_version } else { version };
-        Some(Update { version, is_last, is_closed: is_last && state.closed.is_some(), changed })
+        Some(GrantsUpdate { version, is_last, is_closed: is_last && state.closed.is_some(), changed })
     }
 
     /// Returns the union of a principal's permissions over all roles, ignoring their scopes.
@@ -491,7 +494,7 @@ impl Access {
     }
 
     /// Returns the number that identifies a principal in the ledger's log; 0 if it is unknown.
-    pub fn number(&self, principal: &Principal) -> u16 {
+    pub fn principal_number(&self, principal: &Principal) -> u16 {
         self.powers.get(principal).map_or(0, EffectivePermissions::number)
     }
 
@@ -511,7 +514,7 @@ impl Access {
     }
 
     /// Returns the effective permissions of all principals.
-    pub fn holders(&self) -> &PermissionTable {
+    pub fn permission_table(&self) -> &PermissionTable {
         &self.powers
     }
 
@@ -523,7 +526,7 @@ impl Access {
         &self,
         principal: Option<&Principal>,
         operation: Operation,
-    ) -> Result<&EffectivePermissions, Rejection> {
+    ) -> Result<&EffectivePermissions, AccessDenial> {
         self.powers.check_role(principal, operation)
     }
 
@@ -531,13 +534,13 @@ impl Access {
     ///
     /// # Errors
     /// Returns the rejection if the principal is not permitted.
-    pub fn admit(
+    pub fn authorize_events(
         &self,
         principal: Option<&Principal>,
         approval_stage: ApprovalRole,
         operation: Operation,
         events: impl Iterator<Item = EventAttributes>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<(), AccessDenial> {
         self.powers.authorize(principal, approval_stage, operation, events)
     }
 }

@@ -9,11 +9,11 @@
 //! the latest day is stored. An amount that is never returned because a node was lost stays counted: it can
 //! reduce the headroom but never increase it.
 //!
-//! These totals only increase, so that any change is detectable. [`SumKind::Reserved`] is everything that a
-//! person reserved on the day, and [`SumKind::Posted`] is the part of that which was posted. The difference
+//! These totals only increase, so that any change is detectable. [`DailyTotalKind::Reserved`] is everything that a
+//! person reserved on the day, and [`DailyTotalKind::Posted`] is the part of that which was posted. The difference
 //! is what the person can still post without it counting again.
 
-use crate::day_sums::{DaySum, SumKind};
+use crate::day_sums::{DailyTotal, DailyTotalKind};
 use crate::principal::Principal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -23,29 +23,34 @@ const RECENT_COMMANDS_MAX: usize = 64;
 
 /// Returns the amount that a person has moved according to these totals. For reservations, returns the amount
 /// not posted yet.
-pub fn moved(sums: &[DaySum], ledger: u32, kind: SumKind) -> u128 {
-    let total_of = |kind| sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount);
-    if kind == SumKind::Reserved {
-        total_of(kind).saturating_sub(total_of(SumKind::Posted))
+pub fn daily_limit_used(sums: &[DailyTotal], ledger: u32, kind: DailyTotalKind) -> u128 {
+    let total_of =
+        |kind| sums.iter().find(|sum| sum.ledger_and_kind() == (ledger, kind)).map_or(0, DailyTotal::amount);
+    if kind == DailyTotalKind::Reserved {
+        total_of(kind).saturating_sub(total_of(DailyTotalKind::Posted))
     } else {
         total_of(kind)
     }
 }
 
 /// Returns what each event of a command adds to these totals. An event can move amounts in several ledgers.
-pub fn added(sums: &[DaySum], events: &[Vec<(u32, SumKind, u128)>]) -> Vec<Vec<DaySum>> {
+pub fn daily_increments_by_event(
+    sums: &[DailyTotal],
+    events: &[Vec<(u32, DailyTotalKind, u128)>],
+) -> Vec<Vec<DailyTotal>> {
     let mut sums = sums.to_vec();
-    let mut add = |(ledger, kind, amount): (u32, SumKind, u128)| {
+    let mut add = |(ledger, kind, amount): (u32, DailyTotalKind, u128)| {
         let added = match kind {
-            SumKind::Paid | SumKind::Lent => vec![(kind, amount)],
-            SumKind::Reserved => vec![(SumKind::Paid, amount), (kind, amount)],
-            SumKind::Posted => {
-                let own_reservation = moved(&sums, ledger, SumKind::Reserved).min(amount);
-                vec![(SumKind::Paid, amount - own_reservation), (kind, own_reservation)]
+            DailyTotalKind::Paid | DailyTotalKind::Lent => vec![(kind, amount)],
+            DailyTotalKind::Reserved => vec![(DailyTotalKind::Paid, amount), (kind, amount)],
+            DailyTotalKind::Posted => {
+                let own_reservation = daily_limit_used(&sums, ledger, DailyTotalKind::Reserved).min(amount);
+                vec![(DailyTotalKind::Paid, amount - own_reservation), (kind, own_reservation)]
             }
         };
         let added = added.into_iter().filter(|(_, amount)| *amount > 0);
-        let added: Vec<DaySum> = added.map(|(kind, amount)| DaySum::new(ledger, kind, amount)).collect();
+        let added: Vec<DailyTotal> =
+            added.map(|(kind, amount)| DailyTotal::new(ledger, kind, amount)).collect();
         for sum in &added {
             sum.add_to(&mut sums);
         }
@@ -57,7 +62,7 @@ pub fn added(sums: &[DaySum], events: &[Vec<(u32, SumKind, u128)>]) -> Vec<Vec<D
 /// A command on the daily totals, as stored in the shard's log.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum SumCommand {
+pub enum DailyLimitCommand {
     /// Reserves amounts against the daily limit.
     Allow {
         /// The person who moves the amounts.
@@ -65,9 +70,9 @@ pub enum SumCommand {
         /// The command's identity, derived from its content.
         command: String,
         /// The person's totals against which the command was authorised.
-        known: Vec<DaySum>,
+        known: Vec<DailyTotal>,
         /// The amounts that the command moves.
-        amounts: Vec<DaySum>,
+        amounts: Vec<DailyTotal>,
     },
     /// Returns amounts that were reserved but not moved.
     Return {
@@ -76,14 +81,14 @@ pub enum SumCommand {
         /// The command's identity.
         command: String,
         /// The amounts that were not moved.
-        amounts: Vec<DaySum>,
+        amounts: Vec<DailyTotal>,
     },
 }
 
 /// The outcome of a command on the daily totals.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum SumOutcome {
+pub enum DailyLimitOutcome {
     /// The amounts were reserved or returned.
     Done,
     /// The same command was already applied.
@@ -94,16 +99,16 @@ pub enum SumOutcome {
 
 /// The reply: the outcome and the person's current totals.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct SumReply {
-    /// See [`SumOutcome`].
-    pub outcome: SumOutcome,
+pub struct DailyLimitResponse {
+    /// See [`DailyLimitOutcome`].
+    pub outcome: DailyLimitOutcome,
     /// The totals, sorted by ledger.
-    pub sums: Vec<DaySum>,
+    pub sums: Vec<DailyTotal>,
 }
 
 /// A command whose amounts were reserved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-struct AllowedCommand {
+struct ReservedCommand {
     command: String,
     /// Whether part of it was returned. If so, a retry counts as a new command.
     is_returned: bool,
@@ -112,26 +117,26 @@ struct AllowedCommand {
 /// One person's totals and recent commands for the day.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct DailyLimitUsage {
-    sums: Vec<DaySum>,
-    commands: Vec<AllowedCommand>,
+    sums: Vec<DailyTotal>,
+    commands: Vec<ReservedCommand>,
 }
 
 /// The daily totals of all people. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
-pub struct AllowedSums {
+pub struct DailyLimitUsageByPerson {
     day: i32,
     of: BTreeMap<Principal, DailyLimitUsage>,
 }
 
-impl AllowedSums {
+impl DailyLimitUsageByPerson {
     /// Returns whether nothing has been reserved for anyone.
     pub fn is_empty(&self) -> bool {
         self.of.is_empty()
     }
 
     /// Returns a person's totals on a day, or `None` if nothing has been requested yet.
-    pub fn of(&self, person: &Principal, day: i32) -> Option<&[DaySum]> {
+    pub fn totals_for(&self, person: &Principal, day: i32) -> Option<&[DailyTotal]> {
         self.of.get(person).filter(|_| self.day == day).map(|person_day| person_day.sums.as_slice())
     }
 
@@ -140,52 +145,61 @@ impl AllowedSums {
     pub fn apply(
         &mut self,
         day: i32,
-        order: SumCommand,
-        local_totals: impl FnOnce(&Principal) -> Vec<DaySum>,
-    ) -> SumReply {
+        order: DailyLimitCommand,
+        local_totals: impl FnOnce(&Principal) -> Vec<DailyTotal>,
+    ) -> DailyLimitResponse {
         if self.day != day {
             (self.day, self.of) = (day, BTreeMap::new());
         }
-        let (SumCommand::Allow { person, .. } | SumCommand::Return { person, .. }) = &order;
+        let (DailyLimitCommand::Allow { person, .. } | DailyLimitCommand::Return { person, .. }) = &order;
         let person_day = self
             .of
             .entry(person.clone())
             .or_insert_with(|| DailyLimitUsage { sums: local_totals(person), commands: Vec::new() });
         let outcome = match order {
-            SumCommand::Allow { command, known, amounts, .. } => person_day.allow(command, &known, &amounts),
-            SumCommand::Return { command, amounts, .. } => person_day.return_amounts(&command, &amounts),
+            DailyLimitCommand::Allow { command, known, amounts, .. } => {
+                person_day.reserve_amounts(command, &known, &amounts)
+            }
+            DailyLimitCommand::Return { command, amounts, .. } => {
+                person_day.return_amounts(&command, &amounts)
+            }
         };
-        SumReply { outcome, sums: person_day.sums.clone() }
+        DailyLimitResponse { outcome, sums: person_day.sums.clone() }
     }
 }
 
 impl DailyLimitUsage {
-    fn allow(&mut self, command: String, known: &[DaySum], amounts: &[DaySum]) -> SumOutcome {
+    fn reserve_amounts(
+        &mut self,
+        command: String,
+        known: &[DailyTotal],
+        amounts: &[DailyTotal],
+    ) -> DailyLimitOutcome {
         if self.commands.iter().any(|allowed| allowed.command == command && !allowed.is_returned) {
-            return SumOutcome::Before;
+            return DailyLimitOutcome::Before;
         }
         if self.sums != known {
-            return SumOutcome::Changed;
+            return DailyLimitOutcome::Changed;
         }
         for amount in amounts {
-            DaySum::change(&mut self.sums, amount, u128::saturating_add);
+            DailyTotal::adjust_total(&mut self.sums, amount, u128::saturating_add);
         }
         self.commands.retain(|allowed| allowed.command != command);
         if self.commands.len() >= RECENT_COMMANDS_MAX {
             self.commands.remove(0);
         }
-        self.commands.push(AllowedCommand { command, is_returned: false });
-        SumOutcome::Done
+        self.commands.push(ReservedCommand { command, is_returned: false });
+        DailyLimitOutcome::Done
     }
 
-    fn return_amounts(&mut self, command: &str, amounts: &[DaySum]) -> SumOutcome {
-        let is_open = |allowed: &&mut AllowedCommand| allowed.command == command && !allowed.is_returned;
-        let Some(allowed) = self.commands.iter_mut().find(is_open) else { return SumOutcome::Before };
+    fn return_amounts(&mut self, command: &str, amounts: &[DailyTotal]) -> DailyLimitOutcome {
+        let is_open = |allowed: &&mut ReservedCommand| allowed.command == command && !allowed.is_returned;
+        let Some(allowed) = self.commands.iter_mut().find(is_open) else { return DailyLimitOutcome::Before };
         allowed.is_returned = true;
         for amount in amounts {
-            DaySum::change(&mut self.sums, amount, u128::saturating_sub);
+            DailyTotal::adjust_total(&mut self.sums, amount, u128::saturating_sub);
         }
-        SumOutcome::Done
+        DailyLimitOutcome::Done
     }
 }
 
@@ -193,64 +207,80 @@ impl DailyLimitUsage {
 mod tests {
     use super::*;
 
-    fn sum(amount: u128) -> Vec<DaySum> {
-        if amount == 0 { Vec::new() } else { vec![DaySum::new(156, SumKind::Paid, amount)] }
+    fn sum(amount: u128) -> Vec<DailyTotal> {
+        if amount == 0 { Vec::new() } else { vec![DailyTotal::new(156, DailyTotalKind::Paid, amount)] }
     }
 
-    fn allow(sums: &mut AllowedSums, command: &str, known: u128, amount: u128) -> (SumOutcome, Vec<DaySum>) {
+    fn allow(
+        sums: &mut DailyLimitUsageByPerson,
+        command: &str,
+        known: u128,
+        amount: u128,
+    ) -> (DailyLimitOutcome, Vec<DailyTotal>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
-        let order = SumCommand::Allow { person, command, known: sum(known), amounts: sum(amount) };
+        let order = DailyLimitCommand::Allow { person, command, known: sum(known), amounts: sum(amount) };
         let reply = sums.apply(1, order, |_| Vec::new());
         (reply.outcome, reply.sums)
     }
 
-    fn return_amount(sums: &mut AllowedSums, command: &str, amount: u128) -> (SumOutcome, Vec<DaySum>) {
+    fn return_amount(
+        sums: &mut DailyLimitUsageByPerson,
+        command: &str,
+        amount: u128,
+    ) -> (DailyLimitOutcome, Vec<DailyTotal>) {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
         let reply =
-            sums.apply(1, SumCommand::Return { person, command, amounts: sum(amount) }, |_| Vec::new());
+            sums.apply(1, DailyLimitCommand::Return { person, command, amounts: sum(amount) }, |_| {
+                Vec::new()
+            });
         (reply.outcome, reply.sums)
     }
 
     #[test]
     fn concurrent_calls_cannot_use_the_same_headroom() {
-        let mut sums = AllowedSums::default();
-        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)));
+        let mut sums = DailyLimitUsageByPerson::default();
+        assert_eq!(allow(&mut sums, "a", 0, 60), (DailyLimitOutcome::Done, sum(60)));
         assert_eq!(
             allow(&mut sums, "b", 0, 60),
-            (SumOutcome::Changed, sum(60)),
+            (DailyLimitOutcome::Changed, sum(60)),
             "authorised against stale totals"
         );
-        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Before, sum(60)), "a retry counts only once");
-        assert_eq!(allow(&mut sums, "b", 60, 40), (SumOutcome::Done, sum(100)));
+        assert_eq!(
+            allow(&mut sums, "a", 0, 60),
+            (DailyLimitOutcome::Before, sum(60)),
+            "a retry counts only once"
+        );
+        assert_eq!(allow(&mut sums, "b", 60, 40), (DailyLimitOutcome::Done, sum(100)));
         let serialized = serde_json::to_string(&sums).unwrap();
-        assert_eq!(serde_json::from_str::<AllowedSums>(&serialized).unwrap(), sums);
+        assert_eq!(serde_json::from_str::<DailyLimitUsageByPerson>(&serialized).unwrap(), sums);
     }
 
     #[test]
     fn rejected_amount_is_returned_only_once() {
-        let mut sums = AllowedSums::default();
+        let mut sums = DailyLimitUsageByPerson::default();
         allow(&mut sums, "a", 0, 60);
-        assert_eq!(return_amount(&mut sums, "a", 60), (SumOutcome::Done, Vec::new()));
-        assert_eq!(return_amount(&mut sums, "a", 60), (SumOutcome::Before, Vec::new()));
+        assert_eq!(return_amount(&mut sums, "a", 60), (DailyLimitOutcome::Done, Vec::new()));
+        assert_eq!(return_amount(&mut sums, "a", 60), (DailyLimitOutcome::Before, Vec::new()));
         assert_eq!(
             allow(&mut sums, "a", 0, 60),
-            (SumOutcome::Done, sum(60)),
+            (DailyLimitOutcome::Done, sum(60)),
             "a retry after a return counts again"
         );
         assert_eq!(
             return_amount(&mut sums, "b", 60),
-            (SumOutcome::Before, sum(60)),
+            (DailyLimitOutcome::Before, sum(60)),
             "that command was never reserved"
         );
     }
 
     #[test]
     fn own_reservation_and_post_count_as_one_payment() {
-        let sum = |kind, amount| DaySum::new(156, kind, amount);
-        let (paid, reserved, posted) = (SumKind::Paid, SumKind::Reserved, SumKind::Posted);
+        let sum = |kind, amount| DailyTotal::new(156, kind, amount);
+        let (paid, reserved, posted) =
+            (DailyTotalKind::Paid, DailyTotalKind::Reserved, DailyTotalKind::Posted);
         let command = [(reserved, 30), (posted, 20), (posted, 25), (paid, 7), (posted, 0)];
         let command = command.map(|(kind, amount)| vec![(156, kind, amount)]);
-        let events = added(&[], &command);
+        let events = daily_increments_by_event(&[], &command);
         assert_eq!(
             events,
             [
@@ -264,22 +294,22 @@ mod tests {
         );
         let mut day = Vec::new();
         events.iter().flatten().for_each(|event| event.add_to(&mut day));
-        assert_eq!([paid, reserved].map(|kind| moved(&day, 156, kind)), [52, 0]);
-        assert_eq!(moved(&day, 840, paid), 0);
+        assert_eq!([paid, reserved].map(|kind| daily_limit_used(&day, 156, kind)), [52, 0]);
+        assert_eq!(daily_limit_used(&day, 840, paid), 0);
     }
 
     #[test]
     fn day_starts_from_zero_or_local_totals() {
-        let mut sums = AllowedSums::default();
-        let order = |known| SumCommand::Allow {
+        let mut sums = DailyLimitUsageByPerson::default();
+        let order = |known| DailyLimitCommand::Allow {
             person: "li".parse().unwrap(),
             command: "a".to_owned(),
             known: sum(known),
             amounts: sum(5),
         };
-        assert_eq!(sums.apply(1, order(0), |_| sum(30)).outcome, SumOutcome::Changed);
+        assert_eq!(sums.apply(1, order(0), |_| sum(30)).outcome, DailyLimitOutcome::Changed);
         assert_eq!(sums.apply(1, order(30), |_| sum(99)).sums, sum(35));
         assert_eq!(sums.apply(2, order(0), |_| Vec::new()).sums, sum(5));
-        assert_eq!(sums.of(&"li".parse().unwrap(), 1), None);
+        assert_eq!(sums.totals_for(&"li".parse().unwrap(), 1), None);
     }
 }

@@ -132,7 +132,8 @@ impl AuditEntry {
 
     /// Returns whether the entry is about the given subject.
     fn is_about(&self, search_key: &str) -> bool {
-        let (entry_subjects, queried) = (index::subjects(&self.about), index::query_subject(search_key));
+        let (entry_subjects, queried) =
+            (index::extract_subjects(&self.about), index::query_subject(search_key));
         let is_one_word = !search_key.trim().contains(char::is_whitespace);
         queried.is_some_and(|queried| entry_subjects.contains(&queried))
             && (is_one_word || self.about.contains(search_key.trim()))
@@ -154,7 +155,7 @@ impl AuditQuery {
     }
 
     /// Returns the index key for this query: the subject, which is the most selective, or else the principal.
-    fn key(&self) -> Option<String> {
+    fn index_key(&self) -> Option<String> {
         let subject = index::query_subject(&self.about);
         subject.or_else(|| (!self.who.is_empty()).then(|| self.who.clone()))
     }
@@ -232,7 +233,7 @@ impl AuditLog {
     pub fn read(&self, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
         let (done, flushed) = sync_channel(1);
         let mut open = OpenFileOffsets::default();
-        let key = query.key().map(|search_key| index::key(&search_key));
+        let key = query.index_key().map(|search_key| index::key(&search_key));
         if let Some(queue) = &self.queue
             && queue.send(WriterMessage::Flush(key, done)).is_ok()
         {
@@ -292,15 +293,15 @@ fn read_with_open_file(
         if !to.is_empty() && starts_at.get(..to.len()).unwrap_or(&starts_at) > to.as_str() {
             continue;
         }
-        let search_key = query.key();
+        let search_key = query.index_key();
         let offsets = match &search_key {
             Some(_) if open.path == *path => Some(open.offsets.clone()),
-            Some(search_key) => index::find(path, index::key(search_key))?,
+            Some(search_key) => index::find_line_offsets(path, index::key(search_key))?,
             None => None,
         };
         let mut file_entries = match offsets {
             Some(offsets) => matching_entries_at(path, &offsets, query, limit - found.len())?,
-            None => scan(path, query, search_key.as_deref())?,
+            None => scan_matching_entries(path, query, search_key.as_deref())?,
         };
         file_entries.append(&mut found);
         found = file_entries;
@@ -320,7 +321,11 @@ fn start_time(path: &Path) -> String {
 
 /// Returns all lines of a file that match a query. Lines that lack the search text are skipped without being
 /// parsed.
-fn scan(path: &Path, query: &AuditQuery, search_key: Option<&str>) -> io::Result<Vec<AuditEntry>> {
+fn scan_matching_entries(
+    path: &Path,
+    query: &AuditQuery,
+    search_key: Option<&str>,
+) -> io::Result<Vec<AuditEntry>> {
     // A subject cannot be matched as text, because a customer's number does not appear literally in their
     // account ids.
     let text = search_key
@@ -376,7 +381,7 @@ fn index_closed_files(directory: &Path) -> io::Result<()> {
     let mut files = list_log_files(directory)?;
     // The last file is still open.
     files.pop();
-    for lines in files.iter().filter(|lines| !index::path_of(lines).exists()) {
+    for lines in files.iter().filter(|lines| !index::index_path(lines).exists()) {
         index::write(lines, index::build_entries(lines)?)?;
     }
     Ok(())
@@ -444,7 +449,7 @@ impl LogFiles {
         let excess = (existing.len() + 1).saturating_sub(self.limits.files.max(1));
         for file in existing.iter().take(excess) {
             // A file from an earlier release may have no index.
-            let _missing = std::fs::remove_file(index::path_of(file));
+            let _missing = std::fs::remove_file(index::index_path(file));
             std::fs::remove_file(file)?;
         }
         Ok(())

@@ -36,7 +36,7 @@ pub enum ApprovalRole {
 
 /// The result of checking an event against a scope, ordered from least to most permissive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Coverage {
+pub enum ScopeCoverage {
     /// The ledger is out of scope.
     LedgerOutOfScope,
     /// The product is out of scope.
@@ -69,17 +69,17 @@ impl CompiledScope {
             && self.per_day.is_none_or(|per_day| event.daily_total <= per_day)
     }
 
-    fn covers(&self, event: &EventAttributes) -> Coverage {
+    fn covers(&self, event: &EventAttributes) -> ScopeCoverage {
         if event.ledger != 0 && !self.ledgers.is_empty() && !self.ledgers.contains(&event.ledger) {
-            return Coverage::LedgerOutOfScope;
+            return ScopeCoverage::LedgerOutOfScope;
         }
         if event.product != 0 && !self.products.is_empty() && !self.products.contains(&event.product) {
-            return Coverage::ProductOutOfScope;
+            return ScopeCoverage::ProductOutOfScope;
         }
         match (self.up_to, self.per_day) {
-            (Some(up_to), _) if event.amount > up_to => Coverage::AboveLimit(up_to),
-            (_, Some(per_day)) if event.daily_total > per_day => Coverage::AboveDailyLimit(per_day),
-            (Some(_) | None, Some(_) | None) => Coverage::Covered,
+            (Some(up_to), _) if event.amount > up_to => ScopeCoverage::AboveLimit(up_to),
+            (_, Some(per_day)) if event.daily_total > per_day => ScopeCoverage::AboveDailyLimit(per_day),
+            (Some(_) | None, Some(_) | None) => ScopeCoverage::Covered,
         }
     }
 }
@@ -158,7 +158,7 @@ impl EffectivePermissions {
 
     /// Returns the ledgers to which a permission is restricted, in ascending order, or `None` if it is not
     /// restricted by ledger.
-    pub fn ledgers(&self, permission: Permission) -> Option<Vec<u32>> {
+    pub fn permitted_ledgers(&self, permission: Permission) -> Option<Vec<u32>> {
         let scopes = || self.scopes_for(permission);
         if self.unrestricted.has(permission) || scopes().any(|scopes| scopes.ledgers.is_empty()) {
             return None;
@@ -168,12 +168,12 @@ impl EffectivePermissions {
     }
 
     /// Checks one event against a permission, using the most permissive grant.
-    pub fn covers(&self, permission: Permission, event: &EventAttributes) -> Coverage {
+    pub fn covers(&self, permission: Permission, event: &EventAttributes) -> ScopeCoverage {
         if self.unrestricted.has(permission) {
-            return Coverage::Covered;
+            return ScopeCoverage::Covered;
         }
         let coverages = self.scopes_for(permission).map(|scopes| scopes.covers(event));
-        coverages.max().unwrap_or(Coverage::LedgerOutOfScope)
+        coverages.max().unwrap_or(ScopeCoverage::LedgerOutOfScope)
     }
 }
 
@@ -185,29 +185,29 @@ impl EffectivePermissions {
         approval_role: ApprovalRole,
         operation: Operation,
         event: &EventAttributes,
-    ) -> Option<Rejection> {
+    ) -> Option<AccessDenial> {
         let out_of_scope = |subject: String| {
-            Some(Rejection::OutOfScope { principal: principal.clone(), operation, subject })
+            Some(AccessDenial::OutOfScope { principal: principal.clone(), operation, subject })
         };
         let coverage = self.covers(operation.permission(), event);
         // If only the ledger knows the event's currency, use that of the grants, provided that there is
         // exactly one.
-        let ledger = match self.ledgers(operation.permission()).as_deref() {
+        let ledger = match self.permitted_ledgers(operation.permission()).as_deref() {
             Some([only]) if event.ledger == 0 => *only,
             Some(_) | None => event.ledger,
         };
         let limit = match coverage {
-            Coverage::Covered => return None,
-            Coverage::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
-            Coverage::ProductOutOfScope => return out_of_scope(format!("product {}", event.product)),
-            Coverage::AboveLimit(up_to) => format_amount(ledger, up_to),
-            Coverage::AboveDailyLimit(per_day) => format!("{} a day", format_amount(ledger, per_day)),
+            ScopeCoverage::Covered => return None,
+            ScopeCoverage::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
+            ScopeCoverage::ProductOutOfScope => return out_of_scope(format!("product {}", event.product)),
+            ScopeCoverage::AboveLimit(up_to) => format_amount(ledger, up_to),
+            ScopeCoverage::AboveDailyLimit(per_day) => format!("{} a day", format_amount(ledger, per_day)),
         };
-        match (operation.second(), approval_role) {
+        match (operation.approval_policy(), approval_role) {
             (ApprovalPolicy::Never, _) | (ApprovalPolicy::Always, ApprovalRole::Maker) => None,
             // The user who approves a file is already its second person.
             (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) if operation != Operation::ReleaseFile => {
-                Some(Rejection::NeedsApproval {
+                Some(AccessDenial::NeedsApproval {
                     operation,
                     reason: format!(
                         "the amount exceeds the limit of {limit} that {principal} may move without approval"
@@ -256,17 +256,17 @@ impl PermissionTable {
         &self,
         principal: Option<&Principal>,
         operation: Operation,
-    ) -> Result<&EffectivePermissions, Rejection> {
+    ) -> Result<&EffectivePermissions, AccessDenial> {
         if operation.permission() == Permission::Anyone {
             return Ok(principal.and_then(|principal| self.0.get(principal)).unwrap_or(&NO_PERMISSIONS));
         }
-        let Some(principal) = principal else { return Err(Rejection::Unauthenticated { operation }) };
+        let Some(principal) = principal else { return Err(AccessDenial::Unauthenticated { operation }) };
         if principal.kind() == PrincipalKind::Node {
-            return Err(Rejection::Node { principal: principal.clone(), operation });
+            return Err(AccessDenial::Node { principal: principal.clone(), operation });
         }
         match self.0.get(principal) {
             Some(effective) if effective.has_permission(operation.permission()) => Ok(effective),
-            Some(_) | None => Err(Rejection::MissingRole { principal: principal.clone(), operation }),
+            Some(_) | None => Err(AccessDenial::MissingRole { principal: principal.clone(), operation }),
         }
     }
 
@@ -281,7 +281,7 @@ impl PermissionTable {
         approval_role: ApprovalRole,
         operation: Operation,
         events: impl Iterator<Item = EventAttributes>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<(), AccessDenial> {
         let effective = self.check_role(principal, operation)?;
         let permission = operation.permission();
         if !effective.is_unrestricted(permission)
@@ -304,8 +304,8 @@ impl PermissionTable {
                 uncovered.map(|event| effective.rejection(principal, approval_role, operation, &event));
             combine_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
         }
-        if approval_role == ApprovalRole::Maker && operation.second() == ApprovalPolicy::Always {
-            return Err(Rejection::NeedsApproval {
+        if approval_role == ApprovalRole::Maker && operation.approval_policy() == ApprovalPolicy::Always {
+            return Err(AccessDenial::NeedsApproval {
                 operation,
                 reason: "it always needs maker-checker approval".to_owned(),
             });
@@ -319,7 +319,7 @@ pub const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
 
 /// The reason why a request is denied, and what would allow it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub enum Rejection {
+pub enum AccessDenial {
     /// The caller presented no credentials.
     #[error(
         "{}: the caller is not authenticated: use a certificate from `fen access issue`, or a token \
@@ -366,7 +366,7 @@ pub enum Rejection {
     },
 }
 
-impl Rejection {
+impl AccessDenial {
     /// Returns a short label for metrics and the audit log.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -383,16 +383,16 @@ impl Rejection {
 ///
 /// # Errors
 /// Returns the first outright denial, or else the first request for approval.
-pub fn combine_results(results: impl Iterator<Item = Result<(), Rejection>>) -> Result<(), Rejection> {
+pub fn combine_results(results: impl Iterator<Item = Result<(), AccessDenial>>) -> Result<(), AccessDenial> {
     let mut approval_needed = Ok(());
     for rejection in results.filter_map(Result::err) {
         match rejection {
-            Rejection::NeedsApproval { .. } if approval_needed.is_ok() => approval_needed = Err(rejection),
-            Rejection::NeedsApproval { .. } => {}
-            Rejection::Unauthenticated { .. }
-            | Rejection::Node { .. }
-            | Rejection::MissingRole { .. }
-            | Rejection::OutOfScope { .. } => return Err(rejection),
+            AccessDenial::NeedsApproval { .. } if approval_needed.is_ok() => approval_needed = Err(rejection),
+            AccessDenial::NeedsApproval { .. } => {}
+            AccessDenial::Unauthenticated { .. }
+            | AccessDenial::Node { .. }
+            | AccessDenial::MissingRole { .. }
+            | AccessDenial::OutOfScope { .. } => return Err(rejection),
         }
     }
     approval_needed

@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 /// The daily total that an amount counts towards.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum SumKind {
+pub enum DailyTotalKind {
     /// Payments, repayments, opening balances.
     Paid,
     /// The daily total of loans and other lending operations.
@@ -28,11 +28,11 @@ pub enum SumKind {
     /// Reservations. They also count as paid. This total is the part that the user can still post without it
     /// counting again.
     Reserved,
-    /// Posted reservations. A shard keeps no separate total for them: see [`DaySums::add`].
+    /// Posted reservations. A shard keeps no separate total for them: see [`DailyTotals::add`].
     Posted,
 }
 
-impl SumKind {
+impl DailyTotalKind {
     /// Returns the total that an operation counts towards.
     pub const fn of(operation: Operation) -> Self {
         if matches!(operation.permission(), Permission::Lend) { Self::Lent } else { Self::Paid }
@@ -41,16 +41,16 @@ impl SumKind {
 
 /// One daily total: its ledger, its kind, and its amount as a decimal string.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct DaySum(u32, SumKind, String);
+pub struct DailyTotal(u32, DailyTotalKind, String);
 
-impl DaySum {
+impl DailyTotal {
     /// Creates a total for a ledger and kind.
-    pub fn new(ledger: u32, kind: SumKind, amount: u128) -> Self {
+    pub fn new(ledger: u32, kind: DailyTotalKind, amount: u128) -> Self {
         Self(ledger, kind, amount.to_string())
     }
 
     /// Returns the ledger and kind.
-    pub fn of(&self) -> (u32, SumKind) {
+    pub fn ledger_and_kind(&self) -> (u32, DailyTotalKind) {
         (self.0, self.1)
     }
 
@@ -61,18 +61,19 @@ impl DaySum {
 
     /// Adds this amount to the matching total in `sums`.
     pub fn add_to(&self, sums: &mut Vec<Self>) {
-        Self::change(sums, self, u128::saturating_add);
+        Self::adjust_total(sums, self, u128::saturating_add);
     }
 
     /// Adds an amount to the matching total in `sums`, or subtracts it. Zero totals are removed, and the list
     /// stays sorted.
-    pub(crate) fn change(sums: &mut Vec<Self>, by: &Self, add: impl Fn(u128, u128) -> u128) {
-        let before = sums.iter().find(|sum| sum.of() == by.of()).map_or(0, Self::amount);
+    pub(crate) fn adjust_total(sums: &mut Vec<Self>, by: &Self, add: impl Fn(u128, u128) -> u128) {
+        let before =
+            sums.iter().find(|sum| sum.ledger_and_kind() == by.ledger_and_kind()).map_or(0, Self::amount);
         let after = add(before, by.amount());
-        sums.retain(|sum| sum.of() != by.of());
+        sums.retain(|sum| sum.ledger_and_kind() != by.ledger_and_kind());
         if after > 0 {
             sums.push(Self::new(by.0, by.1, after));
-            sums.sort_by_key(Self::of);
+            sums.sort_by_key(Self::ledger_and_kind);
         }
     }
 }
@@ -80,51 +81,51 @@ impl DaySum {
 /// The daily totals of all users. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
-pub struct DaySums {
+pub struct DailyTotals {
     day: i32,
-    of: BTreeMap<Principal, Vec<DaySum>>,
+    of: BTreeMap<Principal, Vec<DailyTotal>>,
 }
 
-impl DaySums {
+impl DailyTotals {
     /// Returns whether no totals are recorded.
     pub fn is_empty(&self) -> bool {
         self.of.is_empty()
     }
 
     /// Returns one of a user's totals for a day.
-    pub fn of(&self, person: &Principal, day: i32, ledger: u32, kind: SumKind) -> u128 {
+    pub fn total_for(&self, person: &Principal, day: i32, ledger: u32, kind: DailyTotalKind) -> u128 {
         let sums = self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice);
-        sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount)
+        sums.iter().find(|sum| sum.ledger_and_kind() == (ledger, kind)).map_or(0, DailyTotal::amount)
     }
 
     /// Adds an amount to a user's totals. Totals from an earlier day are discarded.
-    pub fn add(&mut self, person: &Principal, day: i32, (ledger, kind): (u32, SumKind), amount: u128) {
+    pub fn add(&mut self, person: &Principal, day: i32, (ledger, kind): (u32, DailyTotalKind), amount: u128) {
         if amount == 0 {
             return;
         }
         if self.day != day {
             (self.day, self.of) = (day, BTreeMap::new());
         }
-        let own_reserved = self.of(person, day, ledger, SumKind::Reserved).min(amount);
+        let own_reserved = self.total_for(person, day, ledger, DailyTotalKind::Reserved).min(amount);
         let sums = self.of.entry(person.clone()).or_default();
         let mut change = |kind, amount, add: fn(u128, u128) -> u128| {
-            DaySum::change(sums, &DaySum::new(ledger, kind, amount), add);
+            DailyTotal::adjust_total(sums, &DailyTotal::new(ledger, kind, amount), add);
         };
         match kind {
-            SumKind::Paid | SumKind::Lent => change(kind, amount, u128::saturating_add),
-            SumKind::Reserved => {
-                change(SumKind::Paid, amount, u128::saturating_add);
-                change(SumKind::Reserved, amount, u128::saturating_add);
+            DailyTotalKind::Paid | DailyTotalKind::Lent => change(kind, amount, u128::saturating_add),
+            DailyTotalKind::Reserved => {
+                change(DailyTotalKind::Paid, amount, u128::saturating_add);
+                change(DailyTotalKind::Reserved, amount, u128::saturating_add);
             }
-            SumKind::Posted => {
-                change(SumKind::Reserved, own_reserved, u128::saturating_sub);
-                change(SumKind::Paid, amount - own_reserved, u128::saturating_add);
+            DailyTotalKind::Posted => {
+                change(DailyTotalKind::Reserved, own_reserved, u128::saturating_sub);
+                change(DailyTotalKind::Paid, amount - own_reserved, u128::saturating_add);
             }
         }
     }
 
     /// Returns all of a user's totals for a day.
-    pub fn totals_of(&self, person: &Principal, day: i32) -> &[DaySum] {
+    pub fn totals_of(&self, person: &Principal, day: i32) -> &[DailyTotal] {
         self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice)
     }
 }
@@ -135,30 +136,36 @@ mod tests {
 
     #[test]
     fn totals_reset_daily_and_lending_is_separate() {
-        let (li, mut sums) = ("li".parse().unwrap(), DaySums::default());
-        sums.add(&li, 1, (156, SumKind::Paid), 30);
-        sums.add(&li, 1, (156, SumKind::Paid), 20);
-        sums.add(&li, 1, (156, SumKind::Lent), 7);
-        sums.add(&li, 1, (840, SumKind::Paid), 0);
-        assert_eq!(sums.of(&li, 1, 156, SumKind::Paid), 50);
-        assert_eq!(sums.of(&li, 1, 156, SumKind::Lent), 7);
-        assert_eq!(sums.of(&li, 2, 156, SumKind::Paid), 0);
+        let (li, mut sums) = ("li".parse().unwrap(), DailyTotals::default());
+        sums.add(&li, 1, (156, DailyTotalKind::Paid), 30);
+        sums.add(&li, 1, (156, DailyTotalKind::Paid), 20);
+        sums.add(&li, 1, (156, DailyTotalKind::Lent), 7);
+        sums.add(&li, 1, (840, DailyTotalKind::Paid), 0);
+        assert_eq!(sums.total_for(&li, 1, 156, DailyTotalKind::Paid), 50);
+        assert_eq!(sums.total_for(&li, 1, 156, DailyTotalKind::Lent), 7);
+        assert_eq!(sums.total_for(&li, 2, 156, DailyTotalKind::Paid), 0);
         assert_eq!(sums.totals_of(&li, 1).len(), 2);
         let serialized = serde_json::to_string(&sums).unwrap();
-        assert_eq!(serde_json::from_str::<DaySums>(&serialized).unwrap(), sums);
-        sums.add(&li, 2, (156, SumKind::Paid), 5);
-        assert_eq!((sums.of(&li, 1, 156, SumKind::Paid), sums.of(&li, 2, 156, SumKind::Paid)), (0, 5));
+        assert_eq!(serde_json::from_str::<DailyTotals>(&serialized).unwrap(), sums);
+        sums.add(&li, 2, (156, DailyTotalKind::Paid), 5);
+        assert_eq!(
+            (
+                sums.total_for(&li, 1, 156, DailyTotalKind::Paid),
+                sums.total_for(&li, 2, 156, DailyTotalKind::Paid)
+            ),
+            (0, 5)
+        );
     }
 
     #[test]
     fn reserving_and_posting_counts_once() {
-        let (li, mut sums) = ("li".parse().unwrap(), DaySums::default());
-        let paid = |sums: &DaySums| sums.of(&li, 1, 156, SumKind::Paid);
-        sums.add(&li, 1, (156, SumKind::Reserved), 30);
+        let (li, mut sums) = ("li".parse().unwrap(), DailyTotals::default());
+        let paid = |sums: &DailyTotals| sums.total_for(&li, 1, 156, DailyTotalKind::Paid);
+        sums.add(&li, 1, (156, DailyTotalKind::Reserved), 30);
         assert_eq!(paid(&sums), 30);
-        sums.add(&li, 1, (156, SumKind::Posted), 20);
+        sums.add(&li, 1, (156, DailyTotalKind::Posted), 20);
         assert_eq!(paid(&sums), 30);
-        sums.add(&li, 1, (156, SumKind::Posted), 25);
+        sums.add(&li, 1, (156, DailyTotalKind::Posted), 25);
         assert_eq!(paid(&sums), 45, "15 of it was reserved by another user");
     }
 }

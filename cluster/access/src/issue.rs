@@ -8,7 +8,7 @@ use rcgen::{CertificateParams, DnType, KeyPair};
 ///
 /// # Errors
 /// Returns an error if the key cannot be generated.
-pub fn request(principal: &Principal) -> Result<(String, String), String> {
+pub fn generate_key_and_csr(principal: &Principal) -> Result<(String, String), String> {
     let to_message = |error: rcgen::Error| error.to_string();
     let key = KeyPair::generate().map_err(to_message)?;
     let mut params = CertificateParams::default();
@@ -23,7 +23,7 @@ mod tests {
 
     #[test]
     fn signing_request_is_generated_with_a_key() {
-        let (key, request) = request(&"clerk-1".parse().unwrap()).unwrap();
+        let (key, request) = generate_key_and_csr(&"clerk-1".parse().unwrap()).unwrap();
         assert!(key.contains("PRIVATE KEY") && request.contains("CERTIFICATE REQUEST"));
     }
 }

@@ -8,7 +8,7 @@
 //! against either, and [`audit`] records the outcome.
 //!
 //! **Invariants.** Once grants are enforced, anything not granted is denied. A proposal must be approved by a
-//! different person from the one who made it, regardless of aliases. [`access::Access`] is a deterministic
+//! different person from the one who made it, regardless of aliases. [`access::AccessControl`] is a deterministic
 //! state machine with no clock of its own, so every replica of the cluster directory has the same state.
 
 pub mod access;
@@ -28,8 +28,8 @@ pub mod shard_grants;
 pub mod token;
 mod verifier;
 
-pub use access::{Access, AccessChange, Grant, Mode, Scope};
-pub use check::{EffectivePermissions, Rejection};
+pub use access::{AccessChange, AccessControl, EnforcementMode, Grant, Scope};
+pub use check::{AccessDenial, EffectivePermissions};
 pub use operation::{ApprovalPolicy, Operation};
 pub use principal::Principal;
 pub use proposal::Proposal;

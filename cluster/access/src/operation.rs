@@ -43,7 +43,7 @@ macro_rules! operations {
             }
 
             /// Returns the condition under which approval is needed.
-            pub const fn second(self) -> ApprovalPolicy {
+            pub const fn approval_policy(self) -> ApprovalPolicy {
                 match self { $(Self::$operation => ApprovalPolicy::$second,)* }
             }
         }

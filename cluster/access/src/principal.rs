@@ -15,12 +15,12 @@ use std::str::FromStr;
 use x509_parser::extensions::GeneralName;
 
 /// The URI scheme for principals in certificates.
-pub const SCHEME: &str = "fen://";
+pub const PRINCIPAL_URI_SCHEME: &str = "fen://";
 
 /// The maximum length of a name.
-const NAME_MAX: usize = 64;
+const PRINCIPAL_NAME_LEN_MAX: usize = 64;
 /// The maximum length of a subject (OpenID Connect Core 1.0, section 2).
-const SUBJECT_MAX: usize = 255;
+const OIDC_SUBJECT_LEN_MAX: usize = 255;
 /// The prefix with which a user types any subject in place of a name.
 const SUBJECT_PREFIX: &str = "oidc:";
 /// Separates the readable part of a derived name from the subject's hash.
@@ -38,7 +38,8 @@ fn is_derived_from_subject(name: &str) -> bool {
 /// Returns whether typed text that is not a valid name is a subject of a common issuer rather than a typing error.
 fn looks_like_subject(text: &str) -> bool {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@|".contains(character);
-    text.chars().all(is_allowed) && (text.contains('|') || text.starts_with('_') || text.len() > NAME_MAX)
+    text.chars().all(is_allowed)
+        && (text.contains('|') || text.starts_with('_') || text.len() > PRINCIPAL_NAME_LEN_MAX)
 }
 
 /// The kind of a principal.
@@ -80,14 +81,14 @@ impl Principal {
     /// Returns an error message if the name is invalid.
     pub fn new(kind: PrincipalKind, name: &str) -> Result<Self, String> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@".contains(character);
-        let is_valid_name = (1..=NAME_MAX).contains(&name.len())
+        let is_valid_name = (1..=PRINCIPAL_NAME_LEN_MAX).contains(&name.len())
             && name.starts_with(|first: char| first.is_ascii_alphanumeric())
             && name.chars().all(is_allowed);
         let is_valid_for_kind =
             kind != PrincipalKind::Node || name.parse::<u64>().is_ok_and(|number| number > 0);
         if !is_valid_name || !is_valid_for_kind {
             return Err(format!(
-                "invalid name '{name}': use 1 to {NAME_MAX} letters, digits and . - _ @, such as clerk-1, or service/payroll"
+                "invalid name '{name}': use 1 to {PRINCIPAL_NAME_LEN_MAX} letters, digits and . - _ @, such as clerk-1, or service/payroll"
             ));
         }
         Ok(Self { kind, name: name.to_ascii_lowercase() })
@@ -107,14 +108,16 @@ impl Principal {
             return Ok(principal);
         }
         let is_printable = subject.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
-        if !is_printable || !(1..=SUBJECT_MAX).contains(&subject.len()) {
-            return Err(format!("a subject must be 1 to {SUBJECT_MAX} printable ASCII characters"));
+        if !is_printable || !(1..=OIDC_SUBJECT_LEN_MAX).contains(&subject.len()) {
+            return Err(format!("a subject must be 1 to {OIDC_SUBJECT_LEN_MAX} printable ASCII characters"));
         }
         let prefix = subject.split_once('/').map_or("", |(prefix, _)| prefix);
-        if subject.starts_with(SCHEME) || PrincipalKind::ALL.iter().any(|kind| kind.name() == prefix) {
+        if subject.starts_with(PRINCIPAL_URI_SCHEME)
+            || PrincipalKind::ALL.iter().any(|kind| kind.name() == prefix)
+        {
             return Err(format!("the subject '{subject}' must not specify a kind of principal"));
         }
-        let readable_max = NAME_MAX - HASH_MARKER.len() - HASH_DIGITS;
+        let readable_max = PRINCIPAL_NAME_LEN_MAX - HASH_MARKER.len() - HASH_DIGITS;
         let words: Vec<&str> = subject
             .split(|character: char| !character.is_ascii_alphanumeric())
             .filter(|word| !word.is_empty())
@@ -140,7 +143,7 @@ impl Principal {
     }
 
     /// Returns the short display form, which for a person is the bare name.
-    pub fn short(&self) -> String {
+    pub fn short_name(&self) -> String {
         if self.kind == PrincipalKind::Person { self.name.clone() } else { self.to_string() }
     }
 
@@ -151,7 +154,7 @@ impl Principal {
 
     /// Returns the URI used in certificates.
     pub fn uri(&self) -> String {
-        format!("{SCHEME}{self}")
+        format!("{PRINCIPAL_URI_SCHEME}{self}")
     }
 
     /// Extracts the principal from a DER certificate. Returns `None` if it names none.
@@ -167,7 +170,7 @@ impl Principal {
         let (mut named, mut node) = (None, None);
         for name in names {
             if let GeneralName::URI(uri) = name
-                && let Some(principal) = uri.strip_prefix(SCHEME)
+                && let Some(principal) = uri.strip_prefix(PRINCIPAL_URI_SCHEME)
             {
                 let principal: Self = principal.parse()?;
                 if named.replace(principal).is_some() {
@@ -250,7 +253,7 @@ mod tests {
                 && clerk.matches_name("person/clerk-1")
                 && !clerk.matches_name("clerk-2")
         );
-        assert_eq!(clerk.short(), "clerk-1");
+        assert_eq!(clerk.short_name(), "clerk-1");
     }
 
     #[test]
@@ -258,8 +261,8 @@ mod tests {
         let of = |subject: &str| Principal::from_subject(PrincipalKind::Person, subject);
         // The hash is the first half of `printf 'auth0|5f7c' | sha256sum`.
         let derived = of("auth0|5f7c").unwrap();
-        assert_eq!(derived.short(), "auth0-5f7c.sub-662dd0a5965afa2fc4523919f762c1fc");
-        let (long, imitation) = ("x".repeat(255), derived.short());
+        assert_eq!(derived.short_name(), "auth0-5f7c.sub-662dd0a5965afa2fc4523919f762c1fc");
+        let (long, imitation) = ("x".repeat(255), derived.short_name());
         let subjects =
             ["auth0|5f7c", "auth0|5F7C", "auth0-5f7c", "_a", "||", "https://id/7 a", &long, &imitation];
         let principals = subjects.map(|subject| of(subject).unwrap());

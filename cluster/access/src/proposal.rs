@@ -2,8 +2,8 @@
 //! a different person, and expires.
 //!
 //! The content is the request as serialized by the gateway, so it is executed unchanged after approval. The
-//! approver supplies the hash of the content that they reviewed. Limits: at most [`PENDING_MAX`] pending
-//! proposals of [`CONTENT_MAX`] bytes each. The last [`FINISHED_MAX`] finished proposals are retained.
+//! approver supplies the hash of the content that they reviewed. Limits: at most [`PENDING_PROPOSALS_MAX`] pending
+//! proposals of [`PROPOSAL_CONTENT_BYTES_MAX`] bytes each. The last [`FINISHED_PROPOSALS_MAX`] finished proposals are retained.
 
 use crate::Principal;
 use data_encoding::HEXLOWER;
@@ -11,23 +11,23 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 /// The maximum number of pending proposals.
-pub const PENDING_MAX: usize = 1_000;
+pub const PENDING_PROPOSALS_MAX: usize = 1_000;
 /// The maximum number of finished proposals retained.
-pub const FINISHED_MAX: usize = 1_000;
+pub const FINISHED_PROPOSALS_MAX: usize = 1_000;
 /// The maximum size of the content, in bytes.
-pub const CONTENT_MAX: usize = 64 << 10;
+pub const PROPOSAL_CONTENT_BYTES_MAX: usize = 64 << 10;
 /// The maximum size of the reason, in bytes.
-pub const REASON_MAX: usize = 500;
+pub const PROPOSAL_REASON_BYTES_MAX: usize = 500;
 /// The time after which a pending proposal expires.
 pub const EXPIRES_AFTER_MS: u64 = 3 * 24 * 3_600 * 1_000;
 
 /// Formats the message reporting that a request is awaiting approval as a proposal.
 pub fn pending_message(reason: &str, id: u64) -> String {
-    format!("{reason}{PENDING_MARKER}{id}: fen approve {id}")
+    format!("{reason}{PENDING_APPROVAL_PHRASE}{id}: fen approve {id}")
 }
 
 /// The phrase by which clients of releases 0.2.0 and 0.3.0 recognise such a message.
-const PENDING_MARKER: &str = "; it waits as proposal ";
+const PENDING_APPROVAL_PHRASE: &str = "; it waits as proposal ";
 
 /// The state of a proposal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -122,15 +122,15 @@ impl Proposal {
     /// # Errors
     /// Returns a message for the requester.
     pub fn check_size(&self) -> Result<(), String> {
-        if self.content.len() > CONTENT_MAX {
+        if self.content.len() > PROPOSAL_CONTENT_BYTES_MAX {
             return Err(format!(
                 "the request needs approval, but its {} bytes are too large for a proposal; the maximum is \
-                 {CONTENT_MAX}: send less at once",
+                 {PROPOSAL_CONTENT_BYTES_MAX}: send less at once",
                 self.content.len()
             ));
         }
-        if self.reason.len() > REASON_MAX {
-            return Err(format!("a reason may have at most {REASON_MAX} bytes"));
+        if self.reason.len() > PROPOSAL_REASON_BYTES_MAX {
+            return Err(format!("a reason may have at most {PROPOSAL_REASON_BYTES_MAX} bytes"));
         }
         Ok(())
     }
@@ -235,11 +235,13 @@ impl Proposals {
         proposal.check_size()?;
         let now = proposal.made_at;
         let pending_count = self.list.iter().filter(|other| other.status_at(now) == "waiting").count();
-        if pending_count >= PENDING_MAX {
-            return Err(format!("{PENDING_MAX} proposals are already pending: `fen proposals` lists them"));
+        if pending_count >= PENDING_PROPOSALS_MAX {
+            return Err(format!(
+                "{PENDING_PROPOSALS_MAX} proposals are already pending: `fen proposals` lists them"
+            ));
         }
         let finished = self.list.len() - pending_count;
-        if finished >= FINISHED_MAX
+        if finished >= FINISHED_PROPOSALS_MAX
             && let Some(index) = self.list.iter().position(|other| other.status_at(now) != "waiting")
         {
             self.list.remove(index);
@@ -262,8 +264,8 @@ impl Proposals {
     /// Sets the requester's reason. It can be set only once, so that reviewers see the same text until the
     /// proposal is decided.
     pub(crate) fn set_reason(&mut self, id: u64, by: &Principal, reason: String) -> Result<(), String> {
-        if reason.len() > REASON_MAX {
-            return Err(format!("a reason may have at most {REASON_MAX} bytes"));
+        if reason.len() > PROPOSAL_REASON_BYTES_MAX {
+            return Err(format!("a reason may have at most {PROPOSAL_REASON_BYTES_MAX} bytes"));
         }
         let is_own = |proposal: &&mut Proposal| proposal.id == id && proposal.by == *by;
         let proposal = self.list.iter_mut().find(is_own);

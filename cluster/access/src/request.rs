@@ -40,7 +40,7 @@ pub struct ProposalView {
 /// An access control query or command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-pub enum Request {
+pub enum AccessControlRequest {
     /// Grants or revokes a role.
     Order(AccessCommand),
     /// Starts enforcing grants.

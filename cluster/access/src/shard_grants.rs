@@ -1,6 +1,6 @@
 //! Grants as recorded in a shard's log: the permissions that apply from a given log position.
 //!
-//! The cluster directory's grants are appended to each shard's log as [`Update`]s, in the order of their
+//! The cluster directory's grants are appended to each shard's log as [`GrantsUpdate`]s, in the order of their
 //! changes, and every replica uses an update to authorise the entries that follow it. A revoked role is
 //! therefore unusable as soon as the shard has applied the update, whichever node the caller contacts.
 //!
@@ -8,9 +8,9 @@
 //! effect. Once enforcement is on, it stays on. A ledger copied from another shard never authorises with that
 //! shard's grants; see [`ShardGrants::is_current_for`].
 
-use crate::allowed_sums::{AllowedSums, SumCommand, SumReply};
-use crate::check::{ApprovalRole, EffectivePermissions, PermissionTable, Rejection};
-use crate::day_sums::{DaySum, DaySums};
+use crate::allowed_sums::{DailyLimitCommand, DailyLimitResponse, DailyLimitUsageByPerson};
+use crate::check::{AccessDenial, ApprovalRole, EffectivePermissions, PermissionTable};
+use crate::day_sums::{DailyTotal, DailyTotals};
 use crate::grant::Scope;
 use crate::principal::Principal;
 use crate::role::Role;
@@ -38,7 +38,7 @@ pub struct HeldRole {
 /// A principal's complete set of roles from this point on.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Entitlement {
+pub struct PrincipalRoles {
     /// The principal.
     pub who: Principal,
     /// The person behind the principal, if it is an alias.
@@ -52,7 +52,7 @@ pub struct Entitlement {
 /// A grants update in a shard's log, encoded as JSON.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Update {
+pub struct GrantsUpdate {
     /// The number of cluster directory changes included up to this update.
     pub version: u32,
     /// Whether this update included all changes that existed when it was created.
@@ -60,12 +60,12 @@ pub struct Update {
     /// Whether anything not granted is denied from now on. This cannot be undone.
     pub is_closed: bool,
     /// The principals whose roles changed.
-    pub changed: Vec<Entitlement>,
+    pub changed: Vec<PrincipalRoles>,
 }
 
 /// The requester and approver of a command, as recorded in history: `person/li, released by person/wu`.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Requesters {
+pub struct RequesterAndApprover {
     /// The requester, or `None` if anonymous.
     pub requester: Option<Principal>,
     /// The approver, if there was one.
@@ -75,14 +75,14 @@ pub struct Requesters {
 /// The separator between requester and approver.
 const APPROVER_SEPARATOR: &str = ", released by ";
 
-impl fmt::Display for Requesters {
+impl fmt::Display for RequesterAndApprover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.requester.as_ref().map_or(Ok(()), |requester| write!(f, "{requester}"))?;
         self.released_by.as_ref().map_or(Ok(()), |approver| write!(f, "{APPROVER_SEPARATOR}{approver}"))
     }
 }
 
-impl Requesters {
+impl RequesterAndApprover {
     /// Parses the text recorded in history. An invalid name becomes `None`.
     pub fn parse(text: &str) -> Self {
         let (requester, released_by) = text.split_once(APPROVER_SEPARATOR).unwrap_or((text, ""));
@@ -98,13 +98,13 @@ struct ShardGrantsState {
     shard: u32,
     version: u32,
     is_closed: bool,
-    entitled: BTreeMap<Principal, Entitlement>,
+    entitled: BTreeMap<Principal, PrincipalRoles>,
     /// The amounts moved today without approval, for people whose grants have a daily limit.
-    #[serde(default, skip_serializing_if = "DaySums::is_empty")]
-    moved: DaySums,
+    #[serde(default, skip_serializing_if = "DailyTotals::is_empty")]
+    moved: DailyTotals,
     /// The amounts that they may move across all shards. Stored only on the first shard.
-    #[serde(default, skip_serializing_if = "AllowedSums::is_empty")]
-    allowed: AllowedSums,
+    #[serde(default, skip_serializing_if = "DailyLimitUsageByPerson::is_empty")]
+    allowed: DailyLimitUsageByPerson,
     /// The customers whose limits were set by a teller, most recent last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     limited_by_tellers: Vec<u128>,
@@ -138,7 +138,7 @@ impl From<ShardGrants> for ShardGrantsState {
     }
 }
 
-fn effective_permissions(entitled: &Entitlement) -> EffectivePermissions {
+fn effective_permissions(entitled: &PrincipalRoles) -> EffectivePermissions {
     let mut powers = EffectivePermissions::default();
     entitled.roles.iter().for_each(|held| powers.add(held.role, &held.scope));
     powers
@@ -146,14 +146,14 @@ fn effective_permissions(entitled: &Entitlement) -> EffectivePermissions {
 
 impl ShardGrants {
     /// Applies an update from this shard's log. Returns whether anything changed.
-    pub fn apply(&mut self, shard: u32, update: Update) -> bool {
+    pub fn apply(&mut self, shard: u32, update: GrantsUpdate) -> bool {
         let mut has_changed = update.is_closed && !self.kept.is_closed;
         self.kept.is_closed |= update.is_closed;
         self.kept.version = update.version;
         if update.is_last && self.kept.shard != shard {
             // This state was copied from another shard. Its daily totals belong to that shard, so reset them.
-            (self.kept.shard, self.kept.moved) = (shard, DaySums::default());
-            self.kept.allowed = AllowedSums::default();
+            (self.kept.shard, self.kept.moved) = (shard, DailyTotals::default());
+            self.kept.allowed = DailyLimitUsageByPerson::default();
         }
         for entitled in update.changed {
             if self.kept.entitled.get(&entitled.who) == Some(&entitled) {
@@ -198,35 +198,35 @@ impl ShardGrants {
     }
 
     /// Returns the permissions of all principals.
-    pub fn holders(&self) -> &PermissionTable {
+    pub fn permission_table(&self) -> &PermissionTable {
         &self.holders
     }
 
     /// Returns the person accountable for an operation: the approver if there was one, otherwise the
     /// requester. Returns `None` if that person has no daily limit.
-    pub fn accountable_person<'a>(&'a self, requesters: &'a Requesters) -> Option<&'a Principal> {
+    pub fn accountable_person<'a>(&'a self, requesters: &'a RequesterAndApprover) -> Option<&'a Principal> {
         let principal = requesters.released_by.as_ref().or(requesters.requester.as_ref())?;
         let has_daily_limit = self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
         has_daily_limit.then(|| self.person_behind(principal))
     }
 
     /// Returns the amounts that people have moved without approval.
-    pub fn moved(&self) -> &DaySums {
+    pub fn unapproved_daily_totals(&self) -> &DailyTotals {
         &self.kept.moved
     }
 
     /// Returns the moved amounts for updating.
-    pub fn moved_mut(&mut self) -> &mut DaySums {
+    pub fn moved_mut(&mut self) -> &mut DailyTotals {
         &mut self.kept.moved
     }
 
     /// Returns the amounts that a person has been allowed to move across all shards.
-    pub fn allowed(&self, person: &Principal, day: i32) -> &[DaySum] {
-        self.kept.allowed.of(person, day).unwrap_or_else(|| self.kept.moved.totals_of(person, day))
+    pub fn cluster_daily_totals(&self, person: &Principal, day: i32) -> &[DailyTotal] {
+        self.kept.allowed.totals_for(person, day).unwrap_or_else(|| self.kept.moved.totals_of(person, day))
     }
 
     /// Applies a command that concerns those allowances.
-    pub fn apply_sum_command(&mut self, day: i32, command: SumCommand) -> SumReply {
+    pub fn apply_sum_command(&mut self, day: i32, command: DailyLimitCommand) -> DailyLimitResponse {
         let moved = &self.kept.moved;
         self.kept.allowed.apply(day, command, |person| moved.totals_of(person, day).to_vec())
     }
@@ -255,9 +255,9 @@ impl ShardGrants {
     /// Returns the missing permission or approval.
     pub fn authorize(
         &self,
-        requesters: &Requesters,
-        check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), Rejection>,
-    ) -> Result<(), Rejection> {
+        requesters: &RequesterAndApprover,
+        check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), AccessDenial>,
+    ) -> Result<(), AccessDenial> {
         authorize(&self.holders, |principal| self.person_behind(principal), requesters, check)
     }
 }
@@ -270,12 +270,12 @@ impl ShardGrants {
 pub fn authorize<'a>(
     holders: &PermissionTable,
     person: impl Fn(&'a Principal) -> &'a Principal,
-    requesters: &'a Requesters,
-    check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), Rejection>,
-) -> Result<(), Rejection> {
+    requesters: &'a RequesterAndApprover,
+    check: impl Fn(&PermissionTable, Option<&Principal>, ApprovalRole) -> Result<(), AccessDenial>,
+) -> Result<(), AccessDenial> {
     let decision = check(holders, requesters.requester.as_ref(), ApprovalRole::Maker);
     match (decision, &requesters.requester, &requesters.released_by) {
-        (Err(Rejection::NeedsApproval { .. }), Some(principal), Some(approver))
+        (Err(AccessDenial::NeedsApproval { .. }), Some(principal), Some(approver))
             if person(principal) != person(approver) =>
         {
             check(holders, Some(approver), ApprovalRole::Checker)

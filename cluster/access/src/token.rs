@@ -96,14 +96,14 @@ struct VerificationKey {
 }
 
 /// A token validator for one issuer. See the module documentation.
-pub struct Issuer {
+pub struct TokenValidator {
     config: TokenConfig,
     keys: RwLock<Vec<VerificationKey>>,
     /// The cache of valid tokens, each with its principal and expiry time.
     cache: Mutex<HashMap<String, (Principal, u64)>>,
 }
 
-impl Issuer {
+impl TokenValidator {
     /// Creates a validator that accepts tokens signed by the keys in a JSON Web Key Set.
     ///
     /// # Errors
@@ -129,7 +129,7 @@ impl Issuer {
     /// Replaces the keys and clears the cache of tokens verified with the old ones.
     ///
     /// # Errors
-    /// Same as [`Issuer::new`]. The existing keys are kept on error.
+    /// Same as [`TokenValidator::new`]. The existing keys are kept on error.
     pub fn set_keys(&self, keys: &str) -> Result<(), String> {
         let set: JwkSet = serde_json::from_str(keys)
             .map_err(|error| format!("the issuer's keys are not a JSON Web Key Set: {error}"))?;
@@ -146,7 +146,7 @@ impl Issuer {
     ///
     /// # Errors
     /// Returns the reason why the token is rejected.
-    pub fn principal(&self, token: &str) -> Result<Principal, TokenError> {
+    pub fn authenticate(&self, token: &str) -> Result<Principal, TokenError> {
         let now = get_current_timestamp();
         let cache = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((principal, expires_at)) = cache().get(token)
@@ -154,7 +154,7 @@ impl Issuer {
         {
             return Ok(principal.clone());
         }
-        let (principal, expires_at) = self.check(token)?;
+        let (principal, expires_at) = self.validate_token(token)?;
         let mut cache = cache();
         if cache.len() >= CACHED_TOKENS_MAX {
             cache.retain(|_, (_, expires_at)| now < *expires_at);
@@ -166,7 +166,7 @@ impl Issuer {
         Ok(principal)
     }
 
-    fn check(&self, token: &str) -> Result<(Principal, u64), TokenError> {
+    fn validate_token(&self, token: &str) -> Result<(Principal, u64), TokenError> {
         if token.len() > TOKEN_BYTES_MAX {
             return Err(TokenError::Malformed);
         }

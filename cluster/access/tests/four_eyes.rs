@@ -3,10 +3,12 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_access::access::AccessCommand;
-use fen_access::check::{ApprovalRole, Coverage, EventAttributes};
-use fen_access::proposal::{CONTENT_MAX, EXPIRES_AFTER_MS, PENDING_MAX};
+use fen_access::check::{ApprovalRole, EventAttributes, ScopeCoverage};
+use fen_access::proposal::{EXPIRES_AFTER_MS, PENDING_PROPOSALS_MAX, PROPOSAL_CONTENT_BYTES_MAX};
 use fen_access::role::Permission;
-use fen_access::{Access, AccessChange, Mode, Operation, Principal, Proposal, Rejection, Role, Scope};
+use fen_access::{
+    AccessChange, AccessControl, AccessDenial, EnforcementMode, Operation, Principal, Proposal, Role, Scope,
+};
 
 fn principal(name: &str) -> Principal {
     name.parse().unwrap()
@@ -21,17 +23,17 @@ fn order(order: AccessCommand, by: &str, at: u64, proposal: Option<u64>) -> Acce
 }
 
 /// Applies a change to a copy first, as the cluster directory does, so that a rejection changes nothing.
-fn change(access: &mut Access, change: AccessChange) -> Result<(), String> {
+fn change(access: &mut AccessControl, change: AccessChange) -> Result<(), String> {
     let mut changed = access.clone();
-    changed.change(change)?;
+    changed.apply_change(change)?;
     *access = changed;
     Ok(())
 }
 
 /// Returns a cluster with enforced grants for two security officers, a teller and two loan officers.
-fn with_enforced_grants() -> Access {
-    let mut access = Access::default();
-    assert_eq!(access.mode(), Mode::Open);
+fn with_enforced_grants() -> AccessControl {
+    let mut access = AccessControl::default();
+    assert_eq!(access.mode(), EnforcementMode::Open);
     let roles = [
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
@@ -42,26 +44,26 @@ fn with_enforced_grants() -> Access {
     for (name, role) in roles {
         change(&mut access, order(grant(name, role, Scope::default()), "sun", 1, None)).unwrap();
     }
-    assert_eq!(access.mode(), Mode::Watched);
+    assert_eq!(access.mode(), EnforcementMode::Watched);
     change(&mut access, AccessChange::Close { by: principal("sun"), at: 2 }).unwrap();
-    assert_eq!(access.mode(), Mode::Closed);
+    assert_eq!(access.mode(), EnforcementMode::Closed);
     access
 }
 
-fn propose(access: &mut Access, operation: Operation, content: &str, by: &str, at: u64) -> Proposal {
+fn propose(access: &mut AccessControl, operation: Operation, content: &str, by: &str, at: u64) -> Proposal {
     let proposal = Proposal::new(operation, "text".into(), content.into(), principal(by), at);
     change(access, AccessChange::Propose(proposal.clone())).unwrap();
     access.proposals().find_pending_duplicate(&proposal).unwrap().clone()
 }
 
-fn approve(access: &mut Access, proposal: &Proposal, by: &str, at: u64) -> Result<(), String> {
+fn approve(access: &mut AccessControl, proposal: &Proposal, by: &str, at: u64) -> Result<(), String> {
     let (id, hash) = (proposal.id, proposal.hash());
     change(access, AccessChange::Release { id, hash, by: principal(by), at })
 }
 
 #[test]
 fn enforcement_requires_two_security_officers() {
-    let mut access = Access::default();
+    let mut access = AccessControl::default();
     let officer = |name: &str| grant(name, Role::SecurityOfficer, Scope::default());
     let close = |by: &str| AccessChange::Close { by: principal(by), at: 9 };
     assert!(change(&mut access, close("sun")).unwrap_err().contains("not a security officer"));
@@ -130,7 +132,7 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
 
 #[test]
 fn alias_cannot_approve_own_proposal() {
-    let mut access = Access::default();
+    let mut access = AccessControl::default();
     change(&mut access, order(grant("li", Role::LoanOfficer, Scope::default()), "sun", 1, None)).unwrap();
     let second = AccessCommand::Grant {
         principal: principal("service/li-desk"),
@@ -184,10 +186,15 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
             .contains("proposal 99 does not exist")
     );
 
-    let long =
-        Proposal::new(Operation::WriteOff, String::new(), "x".repeat(CONTENT_MAX + 1), principal("li"), 15);
+    let long = Proposal::new(
+        Operation::WriteOff,
+        String::new(),
+        "x".repeat(PROPOSAL_CONTENT_BYTES_MAX + 1),
+        principal("li"),
+        15,
+    );
     assert!(change(&mut access, AccessChange::Propose(long)).unwrap_err().contains("send less"));
-    for loan in 0..PENDING_MAX {
+    for loan in 0..PENDING_PROPOSALS_MAX {
         propose(&mut access, Operation::WriteOff, &format!("loan {loan}"), "li", 16);
     }
     let more = Proposal::new(Operation::WriteOff, String::new(), "one more".into(), principal("li"), 16);
@@ -206,16 +213,16 @@ fn access_commands_have_readable_descriptions() {
 
 #[test]
 fn grant_is_limited_to_its_scope() {
-    let mut access = Access::default();
+    let mut access = AccessControl::default();
     let yuan = Scope { ledgers: [156].into(), up_to: Some(5_000_000), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Teller, yuan.clone()), "sun", 1, None)).unwrap();
-    let covers = |access: &Access, ledger, amount| {
+    let covers = |access: &AccessControl, ledger, amount| {
         let powers = access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).unwrap();
         powers.covers(Permission::Pay, &EventAttributes { ledger, amount, ..EventAttributes::default() })
     };
-    assert_eq!(covers(&access, 156, 5_000_000), Coverage::Covered);
-    assert_eq!(covers(&access, 156, 5_000_001), Coverage::AboveLimit(5_000_000));
-    assert_eq!(covers(&access, 840, 1), Coverage::LedgerOutOfScope);
+    assert_eq!(covers(&access, 156, 5_000_000), ScopeCoverage::Covered);
+    assert_eq!(covers(&access, 156, 5_000_001), ScopeCoverage::AboveLimit(5_000_000));
+    assert_eq!(covers(&access, 840, 1), ScopeCoverage::LedgerOutOfScope);
     let events = [(156, 9_000_000), (840, 1)].map(|(ledger, amount)| EventAttributes {
         ledger,
         amount,
@@ -224,31 +231,41 @@ fn grant_is_limited_to_its_scope() {
     let admit = |events: &[EventAttributes]| {
         let events = events.iter().copied();
         access
-            .admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events)
+            .authorize_events(
+                Some(&principal("clerk-1")),
+                ApprovalRole::Maker,
+                Operation::CreateTransfers,
+                events,
+            )
             .unwrap_err()
     };
-    assert!(matches!(admit(&events[..1]), Rejection::NeedsApproval { .. }));
+    assert!(matches!(admit(&events[..1]), AccessDenial::NeedsApproval { .. }));
     assert!(
-        matches!(admit(&events), Rejection::OutOfScope { .. }),
+        matches!(admit(&events), AccessDenial::OutOfScope { .. }),
         "no approval is requested for an out-of-scope event"
     );
     // A second role adds to the first. Granting the same role again replaces it.
     let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Releaser, dollars), "sun", 2, None)).unwrap();
-    assert_eq!(covers(&access, 840, u128::MAX), Coverage::Covered);
+    assert_eq!(covers(&access, 840, u128::MAX), ScopeCoverage::Covered);
     let more = Scope { up_to: Some(9_000_000), ..yuan };
     change(&mut access, order(grant("clerk-1", Role::Teller, more), "sun", 3, None)).unwrap();
-    assert_eq!(covers(&access, 156, 9_000_000), Coverage::Covered);
+    assert_eq!(covers(&access, 156, 9_000_000), ScopeCoverage::Covered);
     // Each event in a batch is authorised independently of earlier events.
     let batch = [(156, 9_000_000), (840, u128::MAX), (156, 1), (840, 1), (156, 9_000_001), (0, 1)];
     let batch =
         batch.map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
     let authorize = |events: &[EventAttributes]| {
         let events = events.iter().copied();
-        access.admit(Some(&principal("clerk-1")), ApprovalRole::Maker, Operation::CreateTransfers, events)
+        access.authorize_events(
+            Some(&principal("clerk-1")),
+            ApprovalRole::Maker,
+            Operation::CreateTransfers,
+            events,
+        )
     };
     assert_eq!(authorize(&batch[..4]), Ok(()));
-    assert!(matches!(authorize(&batch), Err(Rejection::NeedsApproval { .. })));
+    assert!(matches!(authorize(&batch), Err(AccessDenial::NeedsApproval { .. })));
     assert_eq!(access.grants().iter().filter(|grant| grant.was_active_at(2)).count(), 2);
     assert_eq!(access.grants()[0].revoked_at, Some(3));
 
@@ -258,10 +275,10 @@ fn grant_is_limited_to_its_scope() {
     )
     .unwrap();
     assert!(access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).is_err());
-    assert_eq!(access.number(&principal("clerk-1")), 1, "the log can still identify the principal");
+    assert_eq!(access.principal_number(&principal("clerk-1")), 1, "the log can still identify the principal");
     assert_eq!(access.principal_by_number(1), Some(&principal("clerk-1")));
-    assert_eq!((access.principal_by_number(0), access.number(&principal("nobody"))), (None, 0));
+    assert_eq!((access.principal_by_number(0), access.principal_number(&principal("nobody"))), (None, 0));
 
     let json = serde_json::to_string(&access).unwrap();
-    assert_eq!(serde_json::from_str::<Access>(&json).unwrap(), access);
+    assert_eq!(serde_json::from_str::<AccessControl>(&json).unwrap(), access);
 }

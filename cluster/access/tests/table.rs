@@ -4,23 +4,25 @@
 
 use fen_access::access::AccessCommand;
 use fen_access::role::Permission;
-use fen_access::{Access, AccessChange, ApprovalPolicy, Operation, Principal, Rejection, Role, Scope};
+use fen_access::{
+    AccessChange, AccessControl, AccessDenial, ApprovalPolicy, Operation, Principal, Role, Scope,
+};
 
 /// The permission table. The test of all of a cluster's entry points also uses it
 /// (`ops/fen/tests/rights.rs`).
-const TABLE: &str = include_str!("rights.txt");
+const PERMISSION_TABLE: &str = include_str!("rights.txt");
 
-fn access_with_role(role: Role) -> (Access, Principal) {
-    let (mut access, principal): (_, Principal) = (Access::default(), "clerk-1".parse().unwrap());
+fn access_with_role(role: Role) -> (AccessControl, Principal) {
+    let (mut access, principal): (_, Principal) = (AccessControl::default(), "clerk-1".parse().unwrap());
     let order =
         AccessCommand::Grant { principal: principal.clone(), role, scope: Scope::default(), person: None };
-    access.change(AccessChange::Order { order, by: None, at: 1, proposal: None }).unwrap();
+    access.apply_change(AccessChange::Order { order, by: None, at: 1, proposal: None }).unwrap();
     (access, principal)
 }
 
 #[test]
 fn every_operation_as_every_role() {
-    let lines = TABLE.split_once("A G E\n").unwrap().1.lines();
+    let lines = PERMISSION_TABLE.split_once("A G E\n").unwrap().1.lines();
     let lines: Vec<Vec<&str>> = lines.map(|line| line.split_whitespace().collect()).collect();
     assert_eq!(lines.len(), Operation::ALL.len(), "each operation has one line");
     for operation in Operation::ALL {
@@ -31,10 +33,10 @@ fn every_operation_as_every_role() {
             let (access, principal) = access_with_role(role);
             let decision = access.authorize(Some(&principal), *operation);
             assert_eq!(decision.is_ok(), *cell != ".", "{} as {role}", operation.name());
-            let needs_approval = operation.second() == ApprovalPolicy::Always;
+            let needs_approval = operation.approval_policy() == ApprovalPolicy::Always;
             assert_eq!(decision.is_ok() && needs_approval, *cell == "2", "{} as {role}", operation.name());
             if let Err(rejection) = decision {
-                assert!(matches!(rejection, Rejection::MissingRole { .. }), "{rejection}");
+                assert!(matches!(rejection, AccessDenial::MissingRole { .. }), "{rejection}");
                 assert!(rejection.to_string().starts_with(operation.name()), "{rejection}");
             }
         }

@@ -4,7 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use fen_access::token::{Issuer, TokenConfig, TokenError};
+use fen_access::token::{TokenConfig, TokenError, TokenValidator};
 use jsonwebtoken::get_current_timestamp;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, Ed25519KeyPair, KeyPair as _};
@@ -81,8 +81,8 @@ fn claims_with(name: &str, value: Value) -> Value {
 fn a_token_names_a_person_or_a_service() {
     let (one, two) = (Signer::es256(), Signer::ed_dsa());
     let keys = json!({"keys": [one.jwk("one"), two.jwk("two")]}).to_string();
-    let issuer = Issuer::new(config(), &keys).unwrap();
-    let principal_of = |token: &str| issuer.principal(token).map(|principal| principal.to_string());
+    let issuer = TokenValidator::new(config(), &keys).unwrap();
+    let principal_of = |token: &str| issuer.authenticate(token).map(|principal| principal.to_string());
     let token = one.sign(&header(), &claims());
     for _twice in 0..2 {
         assert_eq!(principal_of(&token).unwrap(), "person/clerk-1");
@@ -109,7 +109,7 @@ fn a_token_names_a_person_or_a_service() {
 fn each_token_defect_gives_its_own_error() {
     let (one, unknown_signer) = (Signer::es256(), Signer::es256());
     let keys = json!({"keys": [one.jwk("one")]}).to_string();
-    let issuer = Issuer::new(config(), &keys).unwrap();
+    let issuer = TokenValidator::new(config(), &keys).unwrap();
     let now = get_current_timestamp();
     let claim = |name: &str, reason: &str| TokenError::Claim { claim: name.into(), reason: reason.into() };
     let cases = [
@@ -129,26 +129,26 @@ fn each_token_defect_gives_its_own_error() {
         ("x".repeat(100_000), TokenError::Malformed),
     ];
     for (token, error) in cases {
-        assert_eq!(issuer.principal(&token), Err(error), "{token}");
+        assert_eq!(issuer.authenticate(&token), Err(error), "{token}");
     }
     // No token can make its holder a node or a service.
     for name in ["node/1", "service/payroll", "fen://person/x", ""] {
-        let error = issuer.principal(&one.sign(&header(), &claims_with("sub", json!(name)))).unwrap_err();
+        let error = issuer.authenticate(&one.sign(&header(), &claims_with("sub", json!(name)))).unwrap_err();
         assert!(matches!(error, TokenError::Claim { .. }), "{name}: {error}");
     }
-    let error = issuer.principal(&one.sign(&header(), &claims_with("sub", Value::Null))).unwrap_err();
+    let error = issuer.authenticate(&one.sign(&header(), &claims_with("sub", Value::Null))).unwrap_err();
     assert!(error.to_string().contains("sub: it is missing"), "{error}");
     // A token that was tampered with in transit.
     let token = one.sign(&header(), &claims());
     let (head, rest) = token.split_once('.').unwrap();
     let (_, signature) = rest.split_once('.').unwrap();
     let other = URL_SAFE_NO_PAD.encode(claims_with("sub", json!("chief")).to_string());
-    assert_eq!(issuer.principal(&format!("{head}.{other}.{signature}")), Err(TokenError::Signature));
+    assert_eq!(issuer.authenticate(&format!("{head}.{other}.{signature}")), Err(TokenError::Signature));
 }
 
 #[test]
 fn unsupported_keys_are_rejected() {
     let secret = json!({"keys": [{"kty": "oct", "k": "c2VjcmV0", "alg": "HS256"}]}).to_string();
-    assert!(Issuer::new(config(), &secret).err().unwrap().contains("no supported signing key"));
-    assert!(Issuer::new(config(), "<html>").err().unwrap().contains("not a JSON Web Key Set"));
+    assert!(TokenValidator::new(config(), &secret).err().unwrap().contains("no supported signing key"));
+    assert!(TokenValidator::new(config(), "<html>").err().unwrap().contains("not a JSON Web Key Set"));
 }

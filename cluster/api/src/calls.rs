@@ -153,9 +153,9 @@ impl Client {
     /// Runs a report and returns each result in the JSON format of `fen exec`, or `None` for an id that does
     /// not exist.
     pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
-        let found = report.answers(&[self.execute(&report.line()).await?]);
+        let found = report.parse_responses(&[self.execute(&report.to_request_line()).await?]);
         let found = found.map_err(|_| ClientError::Garbled("malformed report"))?;
-        Ok(found.documents().into_iter().map(|found| found.map(|document| document.0)).collect())
+        Ok(found.to_json_documents().into_iter().map(|found| found.map(|document| document.0)).collect())
     }
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.

@@ -156,12 +156,12 @@ impl Network {
             }
             Query::Report { asked: request } => {
                 let replies: Result<Vec<String>, ClientError> =
-                    (request.clone().in_parts(REPORT_ITEMS_MAX).iter())
-                        .map(|part| self.block_on(self.client().execute(&part.line())))
+                    (request.clone().split_by_ids(REPORT_ITEMS_MAX).iter())
+                        .map(|part| self.block_on(self.client().execute(&part.to_request_line())))
                         .collect();
                 Answer::Report(
                     request
-                        .answers(&replies?)
+                        .parse_responses(&replies?)
                         .map_err(|_| ClientError::Garbled("report not supported by this release"))?,
                 )
             }

@@ -27,7 +27,7 @@ pub(super) fn deferred_transfer(action: &AgreementAction) -> Option<(Operation, 
 /// Returns the amount of a receivable that a command applies to.
 pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
     let is_settlement = matches!(action.receivable()?.act, ReceivableAction::Settle { .. });
-    (!is_settlement).then(|| Amount::new(action.limit_amount()))
+    (!is_settlement).then(|| Amount::new(action.amount_towards_limits()))
 }
 
 /// Returns the currency of an agreement. When part of a receivable is assigned, any of its accounts can
@@ -67,7 +67,7 @@ pub(super) fn product_of_case(order: &AgreementOrder, facts: &dyn CommandFacts) 
 }
 
 /// Returns the customer that owns an account: the upper half of its id, or the id itself if it is short.
-pub(crate) fn customer(account: AccountId) -> u128 {
+pub(crate) fn owning_customer_id(account: AccountId) -> u128 {
     let upper = account.get() >> 64;
     if upper == 0 { account.get() } else { upper }
 }
@@ -75,5 +75,5 @@ pub(crate) fn customer(account: AccountId) -> u128 {
 /// Returns whether a transfer between two accounts moves money away from the customer, other than to the
 /// bank's internal accounts.
 pub(super) fn leaves_customer(from: AccountId, to: AccountId) -> bool {
-    customer(from) != customer(to) && home(to) != Home::Everywhere
+    owning_customer_id(from) != owning_customer_id(to) && home(to) != Home::Everywhere
 }

@@ -9,12 +9,12 @@ use super::moved::{
     EarlierReservations, amount_of_order, legacy_transfer_amount, moved_by_end, opening_balance,
 };
 use super::moved_sums::MovedSums;
-use super::{classify_loan_event, held_funds, records, records_operation};
+use super::{classify_loan_event, held_funds, iter_packed_records, records_operation};
 use fen_access::check::{
     ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, combine_results,
 };
-use fen_access::day_sums::SumKind;
-use fen_access::{Operation, Principal, Rejection};
+use fen_access::day_sums::DailyTotalKind;
+use fen_access::{AccessDenial, Operation, Principal};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanOrder;
@@ -49,11 +49,11 @@ impl<'a> CommandAuthoriser<'a> {
         &self,
         operation: Operation,
         events: impl Iterator<Item = EventAttributes>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<(), AccessDenial> {
         self.holders.authorize(self.principal, self.approval, operation, events)
     }
 
-    fn sums(&self, kind: SumKind) -> MovedSums<'a> {
+    fn new_moved_sums(&self, kind: DailyTotalKind) -> MovedSums<'a> {
         let has_daily_limit = |principal: &&Principal| {
             self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit)
         };
@@ -62,7 +62,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may submit all these records. Any other kind is treated as transfers.
-    pub(crate) fn check_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), Rejection> {
+    pub(crate) fn check_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), AccessDenial> {
         let operation = records_operation(record_kind);
         match record_kind {
             kind::CREATE_ACCOUNTS => {
@@ -70,8 +70,8 @@ impl<'a> CommandAuthoriser<'a> {
                     ledger: account.ledger.get(),
                     ..EventAttributes::default()
                 };
-                self.authorise(operation, records::<Account>(bytes).map(in_ledger))?;
-                let unlimited = records::<Account>(bytes)
+                self.authorise(operation, iter_packed_records::<Account>(bytes).map(in_ledger))?;
+                let unlimited = iter_packed_records::<Account>(bytes)
                     .filter(|account| self.uses_current_rules() && has_no_limit(account));
                 self.check_limits(unlimited.map(in_ledger))
             }
@@ -86,12 +86,12 @@ impl<'a> CommandAuthoriser<'a> {
                     amount: change.limit.get(),
                     ..EventAttributes::default()
                 };
-                self.authorise(operation, records::<LimitChange>(bytes).map(touched))
+                self.authorise(operation, iter_packed_records::<LimitChange>(bytes).map(touched))
             }
             kind::END_CHAINS => {
-                let mut sums = self.sums(SumKind::Paid);
+                let mut sums = self.new_moved_sums(DailyTotalKind::Paid);
                 let mut touched = Vec::new();
-                for end in records::<ChainEnd>(bytes).filter(|_| self.uses_current_rules()) {
+                for end in iter_packed_records::<ChainEnd>(bytes).filter(|_| self.uses_current_rules()) {
                     let members = moved_by_end(&end, self.facts);
                     let count = members.len();
                     for (index, member) in (1..).zip(members) {
@@ -105,13 +105,13 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may set these limits, if there are any.
-    fn check_limits(&self, limits: impl Iterator<Item = EventAttributes>) -> Result<(), Rejection> {
+    fn check_limits(&self, limits: impl Iterator<Item = EventAttributes>) -> Result<(), AccessDenial> {
         let mut limits = limits.peekable();
         if limits.peek().is_none() { Ok(()) } else { self.authorise(Operation::SetLimits, limits) }
     }
 
-    fn check_openings(&self, bytes: &[u8]) -> Result<(), Rejection> {
-        let openings = || records::<AccountOpening>(bytes);
+    fn check_openings(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
+        let openings = || iter_packed_records::<AccountOpening>(bytes);
         let touched_by = |opening: &AccountOpening, amount: u128| EventAttributes {
             ledger: opening.account.ledger.get(),
             amount,
@@ -126,7 +126,7 @@ impl<'a> CommandAuthoriser<'a> {
         self.authorise(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
         if openings().any(|opening| opening.has_balance()) {
             // An opening balance counts as a payment from its contra account.
-            let mut sums = self.sums(SumKind::Paid);
+            let mut sums = self.new_moved_sums(DailyTotalKind::Paid);
             let paid = openings().map(|opening| {
                 let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
                 sums.add(opening.account.ledger.get(), opening_balance(&opening), is_linked)
@@ -137,36 +137,39 @@ impl<'a> CommandAuthoriser<'a> {
         self.check_limits(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 
-    fn check_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), Rejection> {
+    fn check_transfers(&self, operation: Operation, bytes: &[u8]) -> Result<(), AccessDenial> {
         if !self.uses_current_rules() {
             let touched = |event: Transfer| EventAttributes {
                 ledger: event.ledger.get(),
                 amount: legacy_transfer_amount(&event),
                 ..EventAttributes::default()
             };
-            return self.authorise(operation, records::<Transfer>(bytes).map(touched));
+            return self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
         }
-        let (mut sums, mut earlier) = (self.sums(SumKind::Paid), EarlierReservations::default());
+        let (mut sums, mut earlier) =
+            (self.new_moved_sums(DailyTotalKind::Paid), EarlierReservations::default());
         let touched = |event: Transfer| {
             let moved = earlier.moved_by(&event, self.facts);
             sums.add_moved(&moved, event.flags.contains(TransferFlags::LINKED))
         };
-        let payments = self.authorise(operation, records::<Transfer>(bytes).map(touched));
+        let payments = self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
         combine_results([self.check_vouchers(bytes), payments].into_iter())?;
         self.check_held_funds(operation, || {
             held_funds::taken_by_transfers(
-                || records::<Transfer>(bytes),
+                || iter_packed_records::<Transfer>(bytes),
                 |account| self.facts.unheld_funds(account),
             )
         })
     }
 
     /// Checks that the principal may post the journal vouchers among these transfers, if there are any.
-    fn check_vouchers(&self, bytes: &[u8]) -> Result<(), Rejection> {
+    fn check_vouchers(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
         let in_ledger =
             |leg: Transfer| EventAttributes { ledger: leg.ledger.get(), ..EventAttributes::default() };
-        let mut legs =
-            records::<Transfer>(bytes).filter(fen_book::voucher::is_voucher).map(in_ledger).peekable();
+        let mut legs = iter_packed_records::<Transfer>(bytes)
+            .filter(fen_book::voucher::is_voucher)
+            .map(in_ledger)
+            .peekable();
         let has_vouchers = self.behaviour.requires_voucher_approval() && legs.peek().is_some();
         if has_vouchers { self.authorise(Operation::PostVoucher, legs) } else { Ok(()) }
     }
@@ -176,26 +179,28 @@ impl<'a> CommandAuthoriser<'a> {
         &self,
         operation: Operation,
         account: impl FnOnce() -> Option<AccountId>,
-    ) -> Result<(), Rejection> {
+    ) -> Result<(), AccessDenial> {
         if self.approval == ApprovalRole::Checker || !self.behaviour.requires_approval_to_reverse_held_funds()
         {
             return Ok(());
         }
         account().map_or(Ok(()), |account| {
             let reason = format!("the reversal takes funds that are held on account {account}");
-            Err(Rejection::NeedsApproval { operation, reason })
+            Err(AccessDenial::NeedsApproval { operation, reason })
         })
     }
 
     /// Checks that the principal may submit all these loan events.
-    pub(crate) fn check_loan_events(&self, events: &[LoanOrder]) -> Result<(), Rejection> {
+    pub(crate) fn check_loan_events(&self, events: &[LoanOrder]) -> Result<(), AccessDenial> {
         if !self.uses_current_rules() {
             return self.check_loan_events_legacy(events);
         }
-        let (mut paid, mut lent) = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
+        let (mut paid, mut lent) =
+            (self.new_moved_sums(DailyTotalKind::Paid), self.new_moved_sums(DailyTotalKind::Lent));
         combine_results(events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
-            let sums = if SumKind::of(operation) == SumKind::Lent { &mut lent } else { &mut paid };
+            let sums =
+                if DailyTotalKind::of(operation) == DailyTotalKind::Lent { &mut lent } else { &mut paid };
             // Evaluated lazily, only if there is a scope to check.
             let touched = std::iter::once_with(|| {
                 let (ledger, product) = self.facts.loan_ledger_and_product(order, product_id);
@@ -208,12 +213,12 @@ impl<'a> CommandAuthoriser<'a> {
         }))?;
         self.check_held_funds(Operation::Reverse, || {
             let debits = events.iter().filter_map(|order| self.facts.reversed_payout(order));
-            held_funds::taken_by(debits, |account| self.facts.unheld_funds(account))
+            held_funds::first_account_short_of_funds(debits, |account| self.facts.unheld_funds(account))
         })
     }
 
     /// Applies the original rules, in which repayments and reversals count as zero.
-    fn check_loan_events_legacy(&self, events: &[LoanOrder]) -> Result<(), Rejection> {
+    fn check_loan_events_legacy(&self, events: &[LoanOrder]) -> Result<(), AccessDenial> {
         combine_results(events.iter().map(|order| {
             let (operation, product_id, amount) = classify_loan_event(&order.act);
             let counts = !matches!(
@@ -238,8 +243,8 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may submit all these account agreements.
-    pub(crate) fn check_agreements(&self, events: &[AgreementOrder]) -> Result<(), Rejection> {
-        let mut sums = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
+    pub(crate) fn check_agreements(&self, events: &[AgreementOrder]) -> Result<(), AccessDenial> {
+        let mut sums = (self.new_moved_sums(DailyTotalKind::Paid), self.new_moved_sums(DailyTotalKind::Lent));
         combine_results(events.iter().map(|order| {
             let mut operation = agreement_operation(&order.act);
             if !self.uses_current_rules() {
@@ -261,8 +266,9 @@ impl<'a> CommandAuthoriser<'a> {
                 operation = Operation::EndRule;
             }
             let ledger = ledger_of_agreement(order, self.facts);
-            let sums = if SumKind::of(operation) == SumKind::Lent { &mut sums.1 } else { &mut sums.0 };
-            let touched = sums.add(ledger, order.act.limit_amount(), false);
+            let sums =
+                if DailyTotalKind::of(operation) == DailyTotalKind::Lent { &mut sums.1 } else { &mut sums.0 };
+            let touched = sums.add(ledger, order.act.amount_towards_limits(), false);
             let product =
                 product_of_agreement(&order.act).unwrap_or_else(|| product_of_case(order, self.facts));
             let touched = EventAttributes { product, ..touched };
@@ -291,7 +297,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may activate a product version.
-    pub(crate) fn check_product(&self, product: &Product) -> Result<(), Rejection> {
+    pub(crate) fn check_product(&self, product: &Product) -> Result<(), AccessDenial> {
         let touched = EventAttributes {
             ledger: product.ledger.get(),
             product: product.id,

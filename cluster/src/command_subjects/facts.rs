@@ -2,7 +2,7 @@
 //! gateway.
 
 use fen_access::Principal;
-use fen_access::day_sums::SumKind;
+use fen_access::day_sums::DailyTotalKind;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::order::{LoanId, LoanOrder};
 use fen_book::loan::product::ProductId;
@@ -73,7 +73,7 @@ pub(crate) trait CommandFacts {
     }
 
     /// Returns the amount that a user has moved today.
-    fn moved_today(&self, _principal: &Principal, _ledger: u32, _kind: SumKind) -> u128 {
+    fn moved_today(&self, _principal: &Principal, _ledger: u32, _kind: DailyTotalKind) -> u128 {
         0
     }
 }
@@ -110,7 +110,7 @@ impl ReservationDetails {
         (LedgerCode::new(*ledger), amount.parse().map_or(Amount::ZERO, Amount::new))
     }
 
-    pub(crate) fn alone(&self) -> (LedgerCode, Amount) {
+    pub(crate) fn amount_without_chain(&self) -> (LedgerCode, Amount) {
         Self::from_wire(&self.alone)
     }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the first account whose unheld funds do not cover the total of its debits. `unheld_funds` returns
 /// `None` for an account without holds.
-pub(super) fn taken_by(
+pub(super) fn first_account_short_of_funds(
     debits: impl Iterator<Item = (AccountId, Amount)>,
     unheld_funds: impl Fn(AccountId) -> Option<u128>,
 ) -> Option<AccountId> {
@@ -33,5 +33,5 @@ pub(super) fn taken_by_transfers<I: Iterator<Item = Transfer>>(
         return None;
     }
     let debits = transfers().map(|transfer| (transfer.debit_account_id, transfer.amount));
-    taken_by(debits.filter(|(account, _)| accounts.contains(account)), unheld_funds)
+    first_account_short_of_funds(debits.filter(|(account, _)| accounts.contains(account)), unheld_funds)
 }

@@ -7,8 +7,8 @@
 
 use super::agreements::{agreement_operation, ledger_of_agreement};
 use super::facts::CommandFacts;
-use super::{classify_loan_event, records};
-use fen_access::day_sums::SumKind;
+use super::{classify_loan_event, iter_packed_records};
+use fen_access::day_sums::DailyTotalKind;
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::command::kind;
 use fen_book::loan::order::{DUE, LoanAction, LoanOrder};
@@ -20,13 +20,13 @@ const POST_OR_VOID: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// The amount that one event moves: its currency, the daily total that it counts towards, and the amount.
-pub(crate) type MovedAmount = (u32, SumKind, u128);
+pub(crate) type MovedAmount = (u32, DailyTotalKind, u128);
 
 /// The amount that a transfer moves.
 pub(super) struct MovedByTransfer {
     pub(super) ledger: LedgerCode,
     pub(super) amount: u128,
-    pub(super) kind: SumKind,
+    pub(super) kind: DailyTotalKind,
     /// Whether the amount counts towards the daily total here. A post of a reservation that only its shard
     /// knows is counted by that shard.
     pub(super) is_counted: bool,
@@ -51,7 +51,7 @@ impl EarlierReservations {
             return MovedByTransfer {
                 ledger: transfer.ledger,
                 amount: transfer.amount.get(),
-                kind: if reserves { SumKind::Reserved } else { SumKind::Paid },
+                kind: if reserves { DailyTotalKind::Reserved } else { DailyTotalKind::Paid },
                 is_counted: true,
                 is_already_authorised: false,
             };
@@ -64,7 +64,7 @@ impl EarlierReservations {
         MovedByTransfer {
             ledger: if transfer.ledger == LedgerCode::default() { reserved_ledger } else { transfer.ledger },
             amount: if posts { amount.get() } else { 0 },
-            kind: SumKind::Posted,
+            kind: DailyTotalKind::Posted,
             is_counted: reserved_ledger != LedgerCode::default(),
             is_already_authorised: earlier.is_some(),
         }
@@ -76,11 +76,11 @@ pub(crate) fn posted_by_records(record_kind: u16, bytes: &[u8]) -> BTreeSet<Tran
     let posts = |flags: TransferFlags| flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     match record_kind {
         kind::END_CHAINS => {
-            let ends = records::<ChainEnd>(bytes).filter(|end| posts(end.flags));
+            let ends = iter_packed_records::<ChainEnd>(bytes).filter(|end| posts(end.flags));
             ends.map(|end| end.pending_id).collect()
         }
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
-            let ends = records::<Transfer>(bytes).filter(|transfer| posts(transfer.flags));
+            let ends = iter_packed_records::<Transfer>(bytes).filter(|transfer| posts(transfer.flags));
             ends.map(|end| end.pending_id).collect()
         }
         _posts_none => BTreeSet::new(),
@@ -101,7 +101,7 @@ pub(super) fn moved_by_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<Move
         MovedByTransfer {
             ledger,
             amount,
-            kind: SumKind::Posted,
+            kind: DailyTotalKind::Posted,
             is_counted: true,
             is_already_authorised: false,
         }
@@ -130,9 +130,11 @@ pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Am
 pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     match record_kind {
         kind::OPEN_ACCOUNTS => {
-            let openings = records::<AccountOpening>(bytes);
+            let openings = iter_packed_records::<AccountOpening>(bytes);
             openings
-                .map(|opening| (opening.account.ledger.get(), SumKind::Paid, opening_balance(&opening)))
+                .map(|opening| {
+                    (opening.account.ledger.get(), DailyTotalKind::Paid, opening_balance(&opening))
+                })
                 .collect()
         }
         kind::CREATE_ACCOUNTS | kind::SET_LIMITS | kind::END_CHAINS => Vec::new(),
@@ -143,7 +145,7 @@ pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn Comma
                     earlier.moved_by(&event, facts);
                 (ledger.get(), kind, if is_counted { amount } else { 0 })
             };
-            records::<Transfer>(bytes).map(moved).collect()
+            iter_packed_records::<Transfer>(bytes).map(moved).collect()
         }
     }
 }
@@ -151,7 +153,7 @@ pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn Comma
 /// Returns the amounts that chain posts and voids move, each with its record index, because a chain can span
 /// several currencies.
 pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usize, MovedAmount)> {
-    let ends = records::<ChainEnd>(bytes).enumerate();
+    let ends = iter_packed_records::<ChainEnd>(bytes).enumerate();
     let moved = ends.flat_map(|(index, end)| {
         let members = moved_by_end(&end, facts).into_iter();
         members.map(move |moved| (index, (moved.ledger.get(), moved.kind, moved.amount)))
@@ -164,7 +166,7 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
     let moved = |order: &LoanOrder| {
         let (operation, product_id, _) = classify_loan_event(&order.act);
         let (ledger, _) = facts.loan_ledger_and_product(order, product_id);
-        (ledger, SumKind::of(operation), amount_of_order(order, facts).get())
+        (ledger, DailyTotalKind::of(operation), amount_of_order(order, facts).get())
     };
     orders.iter().map(moved).collect()
 }
@@ -172,8 +174,8 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
 /// Returns the amount that each account agreement moves.
 pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
-        let kind = SumKind::of(agreement_operation(&order.act));
-        (ledger_of_agreement(order, facts), kind, order.act.limit_amount())
+        let kind = DailyTotalKind::of(agreement_operation(&order.act));
+        (ledger_of_agreement(order, facts), kind, order.act.amount_towards_limits())
     };
     orders.iter().map(moved).collect()
 }

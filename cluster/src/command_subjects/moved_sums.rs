@@ -4,14 +4,14 @@ use super::facts::CommandFacts;
 use super::moved::MovedByTransfer;
 use fen_access::Principal;
 use fen_access::check::EventAttributes;
-use fen_access::day_sums::SumKind;
+use fen_access::day_sums::DailyTotalKind;
 
 /// Running totals of the amounts that events move.
 pub(super) struct MovedSums<'a> {
     facts: &'a dyn CommandFacts,
     /// The principal whose daily totals are checked against a limit.
     principal: Option<&'a Principal>,
-    kind: SumKind,
+    kind: DailyTotalKind,
     chain: Vec<(u32, u128)>,
     day: Vec<(u32, u128)>,
     /// The amounts that the principal has reserved today and not yet posted.
@@ -19,7 +19,12 @@ pub(super) struct MovedSums<'a> {
 }
 
 /// Adds `amount` to a ledger's total and returns the new total.
-fn add_to(sums: &mut Vec<(u32, u128)>, ledger: u32, amount: u128, initial: impl FnOnce() -> u128) -> u128 {
+fn add_to_ledger_total(
+    sums: &mut Vec<(u32, u128)>,
+    ledger: u32,
+    amount: u128,
+    initial: impl FnOnce() -> u128,
+) -> u128 {
     if let Some((_, sum)) = sums.iter_mut().find(|(entry_ledger, _)| *entry_ledger == ledger) {
         *sum = sum.saturating_add(amount);
         return *sum;
@@ -31,7 +36,11 @@ fn add_to(sums: &mut Vec<(u32, u128)>, ledger: u32, amount: u128, initial: impl 
 
 impl<'a> MovedSums<'a> {
     /// Starts from zero. Daily totals of this kind are kept only if a principal is given.
-    pub(super) fn new(facts: &'a dyn CommandFacts, principal: Option<&'a Principal>, kind: SumKind) -> Self {
+    pub(super) fn new(
+        facts: &'a dyn CommandFacts,
+        principal: Option<&'a Principal>,
+        kind: DailyTotalKind,
+    ) -> Self {
         Self { facts, principal, kind, chain: Vec::new(), day: Vec::new(), reserved: Vec::new() }
     }
 
@@ -39,14 +48,15 @@ impl<'a> MovedSums<'a> {
     pub(super) fn add_moved(&mut self, moved: &MovedByTransfer, is_linked: bool) -> EventAttributes {
         let (ledger, facts) = (moved.ledger.get(), self.facts);
         let amount = if moved.is_already_authorised { 0 } else { moved.amount };
-        let Some(principal) = self.principal.filter(|_| moved.kind != SumKind::Paid && moved.amount > 0)
+        let Some(principal) =
+            self.principal.filter(|_| moved.kind != DailyTotalKind::Paid && moved.amount > 0)
         else {
             return self.add(ledger, amount, is_linked);
         };
-        let reserves = moved.kind == SumKind::Reserved;
+        let reserves = moved.kind == DailyTotalKind::Reserved;
         let newly_reserved = if reserves { moved.amount } else { 0 };
-        let own_reserved = add_to(&mut self.reserved, ledger, newly_reserved, || {
-            facts.moved_today(principal, ledger, SumKind::Reserved)
+        let own_reserved = add_to_ledger_total(&mut self.reserved, ledger, newly_reserved, || {
+            facts.moved_today(principal, ledger, DailyTotalKind::Reserved)
         });
         let own_posted = if reserves { 0 } else { own_reserved.min(moved.amount) };
         for (_, sum) in self.reserved.iter_mut().filter(|(entry_ledger, _)| *entry_ledger == ledger) {
@@ -68,9 +78,10 @@ impl<'a> MovedSums<'a> {
         is_linked: bool,
     ) -> EventAttributes {
         let (facts, kind) = (self.facts, self.kind);
-        let chain_total = if amount == 0 { 0 } else { add_to(&mut self.chain, ledger, amount, || 0) };
+        let chain_total =
+            if amount == 0 { 0 } else { add_to_ledger_total(&mut self.chain, ledger, amount, || 0) };
         let day_total = self.principal.filter(|_| counted > 0).map_or(0, |principal| {
-            add_to(&mut self.day, ledger, counted, || facts.moved_today(principal, ledger, kind))
+            add_to_ledger_total(&mut self.day, ledger, counted, || facts.moved_today(principal, ledger, kind))
         });
         if !is_linked {
             self.chain.clear();

@@ -31,7 +31,7 @@ pub struct TokensConfig {
 
 impl TokensConfig {
     /// Returns the requirements that tokens must meet.
-    pub(crate) fn expected(&self) -> TokenConfig {
+    pub(crate) fn token_requirements(&self) -> TokenConfig {
         let mut expected = TokenConfig::new(&self.issuer, &self.audience);
         expected.services.clone_from(&self.services);
         if let Some(claim) = &self.name_claim {

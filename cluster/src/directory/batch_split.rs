@@ -34,7 +34,7 @@ pub struct BatchPart {
 }
 
 /// A batch's parts by shard.
-pub type Parts = BTreeMap<GroupId, BatchPart>;
+pub type BatchPartsByShard = BTreeMap<GroupId, BatchPart>;
 
 /// The destination of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,7 +48,7 @@ fn not_initialised() -> String {
 }
 
 /// Splits a batch of accounts. The bank's own accounts go to every shard.
-pub fn accounts(directory: &Directory, records: &[u8]) -> Result<Parts, String> {
+pub fn split_accounts_by_shard(directory: &Directory, records: &[u8]) -> Result<BatchPartsByShard, String> {
     let mut targets = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut linked = Vec::with_capacity(targets.capacity());
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
@@ -68,7 +68,10 @@ pub fn accounts(directory: &Directory, records: &[u8]) -> Result<Parts, String> 
 }
 
 /// Splits a batch of accounts with limits and opening balances. Also returns the number of events.
-pub fn openings(directory: &Directory, records: &[u8]) -> Result<(usize, Parts), String> {
+pub fn split_openings_by_shard(
+    directory: &Directory,
+    records: &[u8],
+) -> Result<(usize, BatchPartsByShard), String> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or_else(not_initialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
@@ -101,7 +104,10 @@ pub fn openings(directory: &Directory, records: &[u8]) -> Result<(usize, Parts),
 }
 
 /// Splits a batch of limit changes. Also returns the number of events.
-pub fn limits(directory: &Directory, records: &[u8]) -> Result<(usize, Parts), String> {
+pub fn split_limit_changes_by_shard(
+    directory: &Directory,
+    records: &[u8],
+) -> Result<(usize, BatchPartsByShard), String> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or_else(not_initialised)?;
     let mut targets = Vec::new();
@@ -128,11 +134,11 @@ pub fn chains_to_find(records: &[u8]) -> Vec<TransferId> {
 }
 
 /// Splits requests to post or void chains by the shard of each chain. Also returns the number of events.
-pub fn chain_ends(
+pub fn split_chain_ends_by_shard(
     directory: &Directory,
     records: &[u8],
     found: &BTreeMap<TransferId, GroupId>,
-) -> Result<(usize, Parts), String> {
+) -> Result<(usize, BatchPartsByShard), String> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or_else(not_initialised)?;
     let pendings = chains_to_find(records);
@@ -161,7 +167,7 @@ pub fn pendings_to_find(records: &[u8]) -> Vec<TransferId> {
 
 /// A linked chain or a single transfer that is rejected without being sent to a shard.
 #[derive(Clone, Debug)]
-pub struct Unrouted {
+pub struct UnroutedTransfers {
     /// The indexes of its events.
     pub events: Range<usize>,
     /// The first event.
@@ -172,7 +178,7 @@ pub struct Unrouted {
     pub event: Option<usize>,
 }
 
-impl Unrouted {
+impl UnroutedTransfers {
     /// Returns the status of each of its events.
     pub fn statuses(&self) -> impl Iterator<Item = CreateTransferStatus> + '_ {
         self.events.clone().map(|event| match self.event {
@@ -184,23 +190,23 @@ impl Unrouted {
 
 /// A split batch of transfers: the per-shard parts and the events that are sent to no shard.
 #[derive(Default, Debug)]
-pub struct Split {
+pub struct SplitTransferBatch {
     /// The parts, by shard.
-    pub parts: Parts,
+    pub parts: BatchPartsByShard,
     /// The events that are sent to no shard.
-    pub unrouted: Vec<Unrouted>,
+    pub unrouted: Vec<UnroutedTransfers>,
     /// The index of the first cross-shard event.
     pub first_cross_shard: Option<usize>,
 }
 
 /// Splits a batch of transfers. `found` gives the shards of the pending transfers that the batch resolves
 /// without naming an account. `rejected` lists events that are known to reverse only part of an operation.
-pub fn transfers(
+pub fn split_transfers_by_shard(
     directory: &Directory,
     records: &[u8],
     found: &BTreeMap<TransferId, GroupId>,
     rejected: &BTreeSet<usize>,
-) -> Result<Split, String> {
+) -> Result<SplitTransferBatch, String> {
     let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_initialised)?;
     let mut events = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut opened = BTreeMap::new();
@@ -228,7 +234,7 @@ pub fn transfers(
         }
         events.push((transfer, route));
     }
-    let mut split = Split::default();
+    let mut split = SplitTransferBatch::default();
     let mut next = 0;
     while next < events.len() {
         let linked =
@@ -237,7 +243,12 @@ pub fn transfers(
         let chain = next..(next + chain_length).min(events.len());
         if let Some(event) = rejected.range(chain.clone()).next() {
             let (first, status) = (events[next].0, CreateTransferStatus::TakesBackAPart);
-            split.unrouted.push(Unrouted { events: chain.clone(), first, status, event: Some(*event) });
+            split.unrouted.push(UnroutedTransfers {
+                events: chain.clone(),
+                first,
+                status,
+                event: Some(*event),
+            });
         } else {
             split.route_chain(&events, chain.clone());
         }
@@ -247,10 +258,13 @@ pub fn transfers(
 }
 
 /// Groups payments ordered by the shards' ledgers by the shard of their payer.
-pub fn ordered_payments(directory: &Directory, payments: &[Transfer]) -> Result<Parts, String> {
+pub fn group_payments_by_payer_shard(
+    directory: &Directory,
+    payments: &[Transfer],
+) -> Result<BatchPartsByShard, String> {
     let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_initialised)?;
     let shard = |slot| directory.shard_of(slot).ok_or_else(not_initialised);
-    let mut parts = Parts::new();
+    let mut parts = BatchPartsByShard::new();
     for (event, payment) in payments.iter().enumerate() {
         let payment = mark_ledger_initiated(payment);
         let (group, payment) = match home::path(&payment) {
@@ -286,10 +300,10 @@ impl TransferRoute {
     }
 }
 
-impl Split {
+impl SplitTransferBatch {
     /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
     /// names the cross-shard event.
-    pub fn require_local(self) -> Result<(Parts, Vec<Unrouted>), String> {
+    pub fn require_local(self) -> Result<(BatchPartsByShard, Vec<UnroutedTransfers>), String> {
         let unrouted = self
             .unrouted
             .iter()
@@ -312,7 +326,7 @@ impl Split {
             && routes.any(|route| route != first_route || matches!(route, TransferRoute::CrossShard(..)))
         {
             let status = CreateTransferStatus::LinkedEventsCrossShards;
-            self.unrouted.push(Unrouted { events: chain, first, status, event: None });
+            self.unrouted.push(UnroutedTransfers { events: chain, first, status, event: None });
             return;
         }
         for event in chain {
@@ -330,7 +344,7 @@ impl Split {
                 TransferRoute::CrossShard(_, _) if imported => {
                     let status = CreateTransferStatus::ImportedEventCrossesShards;
                     let events = event..event + 1;
-                    self.unrouted.push(Unrouted { events, first: *transfer, status, event: None });
+                    self.unrouted.push(UnroutedTransfers { events, first: *transfer, status, event: None });
                     continue;
                 }
                 // The book rejects a client-supplied timestamp, so such a transfer need not cross shards.
@@ -367,8 +381,13 @@ fn check_chains_are_local(targets: &[EventTarget], linked: &[bool]) -> Result<()
     Ok(())
 }
 
-fn group_by_shard(records: &[u8], record_bytes: usize, targets: &[EventTarget], groups: &[GroupId]) -> Parts {
-    let mut parts = Parts::new();
+fn group_by_shard(
+    records: &[u8],
+    record_bytes: usize,
+    targets: &[EventTarget],
+    groups: &[GroupId],
+) -> BatchPartsByShard {
+    let mut parts = BatchPartsByShard::new();
     for (event, (record, target)) in records.chunks_exact(record_bytes).zip(targets).enumerate() {
         let mut add = |group: GroupId| {
             let part = parts.entry(group).or_default();
@@ -421,7 +440,7 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
 /// Builds the results of events that were sent to no shard. `known` holds the stored record of each one's
 /// first event, if any. If there is one, the events were applied while their customers were on one shard, and
 /// the result is what that shard would return for a retry.
-pub fn unrouted_results(unrouted: &[Unrouted], known: &[Option<Transfer>]) -> (Vec<usize>, Bytes) {
+pub fn unrouted_results(unrouted: &[UnroutedTransfers], known: &[Option<Transfer>]) -> (Vec<usize>, Bytes) {
     let mut results = BytesMut::new();
     for (unrouted, known) in unrouted.iter().zip(known) {
         let mut statuses: Vec<_> = unrouted.statuses().map(|status| (Timestamp::ZERO, status)).collect();

@@ -41,7 +41,7 @@ pub enum DirectoryChange {
         /// The newest behaviour version that all nodes support.
         version: u16,
     },
-    /// Adds a node. It becomes a desired replica of every shard that has fewer than [`Directory::replicas`].
+    /// Adds a node. It becomes a desired replica of every shard that has fewer than [`Directory::desired_replica_count`].
     Join {
         /// The node's id, which must never have been used.
         node: u64,
@@ -229,8 +229,8 @@ impl Directory {
             }
             DirectoryChange::Balancer(change) => self.change_balancer(change),
             DirectoryChange::Split { group, change } => self.change_split(group, change),
-            DirectoryChange::Join { node, entry } => self.join(node, entry),
-            DirectoryChange::Replace { lost, node, entry } => self.replace(lost, node, entry),
+            DirectoryChange::Join { node, entry } => self.join_node(node, entry),
+            DirectoryChange::Replace { lost, node, entry } => self.replace_lost_node(lost, node, entry),
             DirectoryChange::Move { group, from, to } => {
                 self.hold_placement(group);
                 self.move_replica(group, from, to)
@@ -261,11 +261,11 @@ impl Directory {
                 shard.holders.clone_from(&shard.wanted);
                 Ok(())
             }
-            DirectoryChange::Retire { node } => self.retire(node),
-            DirectoryChange::Remove { node } => self.remove(node),
+            DirectoryChange::Retire { node } => self.finish_node_removal(node),
+            DirectoryChange::Remove { node } => self.start_node_removal(node),
             DirectoryChange::Readdress { node, entry } => self.readdress(node, entry),
             DirectoryChange::Identify { node, folder } => {
-                self.identify(node, folder);
+                self.record_data_directory_id(node, folder);
                 Ok(())
             }
             DirectoryChange::PutProduct(product) => self.put_product(product),
@@ -300,7 +300,7 @@ impl Directory {
                 self.closed_through = self.closed_through.max(Some(through));
                 Ok(())
             }
-            DirectoryChange::Access(change) => self.access.change(*change),
+            DirectoryChange::Access(change) => self.access.apply_change(*change),
             DirectoryChange::Site(change) => self.change_site(*change),
             DirectoryChange::Asked { by, change } => {
                 self.authorise(&by, &change)?;

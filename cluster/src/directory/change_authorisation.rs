@@ -5,10 +5,10 @@
 //! Grant changes carry their own caller and follow their own rules: see [`fen_access::access`].
 
 use super::{Directory, DirectoryChange};
-use crate::command_subjects::file_operation;
+use crate::command_subjects::payment_file_operation;
 use fen_access::check::EventAttributes;
-use fen_access::shard_grants::{Requesters, authorize};
-use fen_access::{Mode, Operation, Rejection};
+use fen_access::shard_grants::{RequesterAndApprover, authorize};
+use fen_access::{AccessDenial, EnforcementMode, Operation};
 use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
 use fen_book::{Behaviour, LedgerCode};
 
@@ -52,7 +52,7 @@ impl DirectoryChange {
 }
 
 /// Finds a standing instruction by name. It scans from the name's prefix, which covers few entries.
-pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a Instruction> {
+pub(super) fn find_standing_instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a Instruction> {
     let (last, _) = name.char_indices().next_back()?;
     let following = registry.standing_instructions().after(&name[..last], Which::All);
     following.take_while(|candidate| *candidate.name <= *name).find(|candidate| candidate.name == name)
@@ -62,7 +62,7 @@ impl Directory {
     /// Checks that the given callers are authorised to make a change.
     pub(super) fn authorise(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
         self.authorise_callers(by, change.operation(), change.scope_attributes()).map_err(|rejection| {
-            let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
+            let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
             fen_access::denial::encode(&rejection.to_string(), needs_approval)
         })
     }
@@ -74,8 +74,8 @@ impl Directory {
         by: &str,
         command: &BatchOrder,
         registry: &Batches,
-    ) -> Result<(), Rejection> {
-        let operation = file_operation(command);
+    ) -> Result<(), AccessDenial> {
+        let operation = payment_file_operation(command);
         if !Behaviour::new(self.behaviour).authorises_file_commands_by_operation() {
             let legacy_operation = if matches!(command, BatchOrder::Begin { .. }) {
                 Operation::ReportFile
@@ -101,7 +101,7 @@ impl Directory {
             }),
             BatchOrder::Instruct(standing) => Some(touching(standing.ledger)),
             BatchOrder::Withdraw { name, .. } => {
-                instruction(registry, name).map(|standing| touching(standing.ledger))
+                find_standing_instruction(registry, name).map(|standing| touching(standing.ledger))
             }
             BatchOrder::Enter(_) | BatchOrder::Begin { .. } => None,
         };
@@ -113,13 +113,13 @@ impl Directory {
         by: &str,
         operation: Operation,
         touched: Option<EventAttributes>,
-    ) -> Result<(), Rejection> {
-        if self.access.mode() != Mode::Closed {
+    ) -> Result<(), AccessDenial> {
+        if self.access.mode() != EnforcementMode::Closed {
             return Ok(());
         }
-        let callers = Requesters::parse(by);
+        let callers = RequesterAndApprover::parse(by);
         let person = |principal| self.access.person_of(principal);
-        authorize(self.access.holders(), person, &callers, |holders, principal, approval| {
+        authorize(self.access.permission_table(), person, &callers, |holders, principal, approval| {
             holders.authorize(principal, approval, operation, touched.into_iter())
         })
     }

@@ -7,8 +7,8 @@
 
 use crate::command_subjects::{
     CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
-    agreement_operation, classify_loan_event, moved_by_agreements, moved_by_ends, moved_by_orders,
-    moved_by_records, records, records_operation,
+    agreement_operation, classify_loan_event, iter_packed_records, moved_by_agreements, moved_by_ends,
+    moved_by_orders, moved_by_records, records_operation,
 };
 use crate::directory::{Directory, DirectoryChange};
 use crate::shard::kind;
@@ -16,8 +16,8 @@ use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::allowed_sums;
 use fen_access::check::{ApprovalRole, EventAttributes};
-use fen_access::day_sums::{DaySum, SumKind};
-use fen_access::{Operation, Principal, Rejection};
+use fen_access::day_sums::{DailyTotal, DailyTotalKind};
+use fen_access::{AccessDenial, Operation, Principal};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
@@ -74,7 +74,7 @@ pub(crate) enum ProposedCommand {
 #[derive(Clone)]
 pub(crate) struct GatewayFacts<'a> {
     pub(crate) directory: &'a Directory,
-    pub(crate) moved: Vec<DaySum>,
+    pub(crate) moved: Vec<DailyTotal>,
     /// Details of loan events, by event id.
     pub(crate) loans: BTreeMap<u128, OrderDetails>,
     /// The currencies of accounts.
@@ -96,7 +96,7 @@ impl<'a> GatewayFacts<'a> {
         principal: Option<&'j Principal>,
         approval: ApprovalRole,
     ) -> CommandAuthoriser<'j> {
-        let holders = self.directory.access.holders();
+        let holders = self.directory.access.permission_table();
         CommandAuthoriser { holders, principal, approval, facts: self, behaviour: Behaviour::NEWEST }
     }
 }
@@ -124,15 +124,15 @@ impl CommandFacts for GatewayFacts<'_> {
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
-        self.reservations.get(&pending).map(ReservationDetails::alone).unwrap_or_default()
+        self.reservations.get(&pending).map(ReservationDetails::amount_without_chain).unwrap_or_default()
     }
 
     fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
         self.reservations.get(&pending).map(ReservationDetails::in_chain).unwrap_or_default()
     }
 
-    fn moved_today(&self, _principal: &Principal, ledger: u32, kind: SumKind) -> u128 {
-        allowed_sums::moved(&self.moved, ledger, kind)
+    fn moved_today(&self, _principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
+        allowed_sums::daily_limit_used(&self.moved, ledger, kind)
     }
 }
 
@@ -192,7 +192,7 @@ impl CommandContent<'_> {
     }
 
     /// Returns the amounts that each event moves. Posting a chain may move several currencies.
-    pub(crate) fn moved(&self, facts: &GatewayFacts<'_>) -> Vec<Vec<MovedAmount>> {
+    pub(crate) fn moved_amounts(&self, facts: &GatewayFacts<'_>) -> Vec<Vec<MovedAmount>> {
         let moved = match self {
             Self::Records(kind::END_CHAINS, bytes) => {
                 let mut moved = vec![Vec::new(); self.count()];
@@ -248,7 +248,7 @@ impl CommandContent<'_> {
     }
 
     /// Checks that a principal is authorised for the entire command.
-    pub(crate) fn authorise(&self, authoriser: &CommandAuthoriser<'_>) -> Result<(), Rejection> {
+    pub(crate) fn authorise(&self, authoriser: &CommandAuthoriser<'_>) -> Result<(), AccessDenial> {
         let admit = |operation, touched: Option<EventAttributes>| {
             authoriser.holders.authorize(
                 authoriser.principal,
@@ -274,7 +274,7 @@ impl CommandContent<'_> {
     pub(crate) fn describe(&self) -> String {
         match self {
             Self::Records(kind::CREATE_ACCOUNTS, bytes) => {
-                descriptions(records::<Account>(bytes), |account| {
+                describe_first_events(iter_packed_records::<Account>(bytes), |account| {
                     let limit = describe_limit(&account, || "no overdraft".to_owned());
                     format!(
                         "account {} in {}, code {}, {limit}",
@@ -285,7 +285,7 @@ impl CommandContent<'_> {
                 })
             }
             Self::Records(kind::OPEN_ACCOUNTS, bytes) => {
-                descriptions(records::<AccountOpening>(bytes), |opening| {
+                describe_first_events(iter_packed_records::<AccountOpening>(bytes), |opening| {
                     let balance = opening.opening_debit.get().max(opening.opening_credit.get());
                     let ledger = opening.account.ledger.get();
                     let sum = |amount| format!("{} {}", unsigned_money(ledger, amount), currency(ledger));
@@ -305,36 +305,43 @@ impl CommandContent<'_> {
                     )
                 })
             }
-            Self::Records(kind::SET_LIMITS, bytes) => descriptions(records::<LimitChange>(bytes), |change| {
-                format!("account {} has the limit {}", change.account_id, change.limit)
-            }),
-            Self::Records(kind::END_CHAINS, bytes) => descriptions(records::<ChainEnd>(bytes), |end| {
-                format!("{} of all reservations made with {}", resolution_name(end.flags), end.pending_id)
-            }),
-            Self::Records(_transfers, bytes) => descriptions(records::<Transfer>(bytes), |transfer| {
-                if transfer.flags.intersects(RESOLVING_FLAGS) {
-                    return format!(
-                        "{} of reservation {}",
-                        resolution_name(transfer.flags),
-                        transfer.pending_id
-                    );
-                }
-                let is_reserved = transfer.flags.contains(TransferFlags::PENDING);
-                let ledger = transfer.ledger.get();
-                let sum = format!("{} {}", unsigned_money(ledger, transfer.amount.get()), currency(ledger));
-                let sum = match (transfer.flags.intersects(BALANCING), transfer.amount.is_max()) {
-                    (true, true) => format!("as much {} as there is", currency(ledger)),
-                    (true, false) => format!("up to {sum}"),
-                    (false, _) => sum,
-                };
-                format!(
-                    "{} of {sum} from account {} to account {}",
-                    if is_reserved { "reservation" } else { "payment" },
-                    transfer.debit_account_id,
-                    transfer.credit_account_id,
-                )
-            }),
-            Self::Orders(orders) => descriptions(orders.iter(), |order| {
+            Self::Records(kind::SET_LIMITS, bytes) => {
+                describe_first_events(iter_packed_records::<LimitChange>(bytes), |change| {
+                    format!("account {} has the limit {}", change.account_id, change.limit)
+                })
+            }
+            Self::Records(kind::END_CHAINS, bytes) => {
+                describe_first_events(iter_packed_records::<ChainEnd>(bytes), |end| {
+                    format!("{} of all reservations made with {}", resolution_name(end.flags), end.pending_id)
+                })
+            }
+            Self::Records(_transfers, bytes) => {
+                describe_first_events(iter_packed_records::<Transfer>(bytes), |transfer| {
+                    if transfer.flags.intersects(RESOLVING_FLAGS) {
+                        return format!(
+                            "{} of reservation {}",
+                            resolution_name(transfer.flags),
+                            transfer.pending_id
+                        );
+                    }
+                    let is_reserved = transfer.flags.contains(TransferFlags::PENDING);
+                    let ledger = transfer.ledger.get();
+                    let sum =
+                        format!("{} {}", unsigned_money(ledger, transfer.amount.get()), currency(ledger));
+                    let sum = match (transfer.flags.intersects(BALANCING_FLAGS), transfer.amount.is_max()) {
+                        (true, true) => format!("as much {} as there is", currency(ledger)),
+                        (true, false) => format!("up to {sum}"),
+                        (false, _) => sum,
+                    };
+                    format!(
+                        "{} of {sum} from account {} to account {}",
+                        if is_reserved { "reservation" } else { "payment" },
+                        transfer.debit_account_id,
+                        transfer.credit_account_id,
+                    )
+                })
+            }
+            Self::Orders(orders) => describe_first_events(orders.iter(), |order| {
                 let (operation, _, amount) = classify_loan_event(&order.act);
                 let amount =
                     if amount.is_zero() || amount == DUE { String::new() } else { format!(" of {amount}") };
@@ -343,7 +350,7 @@ impl CommandContent<'_> {
             Self::DepositProduct(product) => {
                 format!("deposit product {} (ledger {})", product.id, product.ledger)
             }
-            Self::Agreements(orders) => descriptions(orders.iter(), |order| {
+            Self::Agreements(orders) => describe_first_events(orders.iter(), |order| {
                 let name = agreement_operation(&order.act).name();
                 if let AgreementAction::Receivable(receivable) = &order.act {
                     return format!("{name}, receivable {}", receivable.receivable_id);
@@ -396,10 +403,10 @@ fn resolution_name(flags: TransferFlags) -> &'static str {
 }
 
 /// The flags that cap a transfer at the balance available on one side.
-const BALANCING: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
+const BALANCING_FLAGS: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
 
 /// Describes the first few events and counts the rest.
-fn descriptions<T>(events: impl Iterator<Item = T>, describe: impl Fn(T) -> String) -> String {
+fn describe_first_events<T>(events: impl Iterator<Item = T>, describe: impl Fn(T) -> String) -> String {
     let mut events = events.fuse();
     let mut descriptions: Vec<String> = events.by_ref().take(DESCRIBED_EVENTS_MAX).map(describe).collect();
     let remaining = events.count();

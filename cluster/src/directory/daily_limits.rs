@@ -11,12 +11,12 @@
 //! and count as zero.
 
 use super::Directory;
-use super::change_authorisation::instruction;
+use super::change_authorisation::find_standing_instruction;
 use crate::command_subjects::{is_standing, needs_approval};
 use crate::shard::books::grants::NANOSECONDS_PER_DAY;
-use fen_access::day_sums::{DaySums, SumKind};
-use fen_access::shard_grants::Requesters;
-use fen_access::{Mode, Operation, Principal, Rejection};
+use fen_access::day_sums::{DailyTotalKind, DailyTotals};
+use fen_access::shard_grants::RequesterAndApprover;
+use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
 use fen_book::payment_files::{BatchOrder, Batches, Instruction, Which};
 use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
@@ -35,8 +35,8 @@ pub(super) struct SubmittedFile {
 }
 
 impl SubmittedFile {
-    pub(super) fn add_to(&self, sums: &mut DaySums) {
-        sums.add(&self.person, self.day, (self.ledger, SumKind::Paid), self.amount);
+    pub(super) fn add_to(&self, sums: &mut DailyTotals) {
+        sums.add(&self.person, self.day, (self.ledger, DailyTotalKind::Paid), self.amount);
     }
 }
 
@@ -44,7 +44,7 @@ impl SubmittedFile {
 struct Submitter<'a> {
     person: &'a Principal,
     registry: &'a Batches,
-    files: &'a DaySums,
+    files: &'a DailyTotals,
     today: BusinessDate,
 }
 
@@ -74,7 +74,7 @@ impl Submitter<'_> {
 
     /// Returns the total of the files and these instructions on a day.
     fn total_on(&self, day: BusinessDate, ledger: LedgerCode, instructions: &[&Instruction]) -> u128 {
-        let files = self.files.of(self.person, day.get(), ledger.get(), SumKind::Paid);
+        let files = self.files.total_for(self.person, day.get(), ledger.get(), DailyTotalKind::Paid);
         let paying = instructions.iter().filter(|candidate| candidate.falls_on(day));
         paying.fold(files, |sum, candidate| sum.saturating_add(amount_of(candidate)))
     }
@@ -106,15 +106,18 @@ impl Directory {
         &self,
         by: &str,
         command: &mut BatchOrder,
-        (registry, files): (&Batches, &DaySums),
+        (registry, files): (&Batches, &DailyTotals),
         now: u64,
-    ) -> Result<Option<SubmittedFile>, Rejection> {
-        let requesters = Requesters::parse(by);
-        let is_enforced =
-            self.access.mode() == Mode::Closed && Behaviour::new(self.behaviour).enforces_daily_limits();
+    ) -> Result<Option<SubmittedFile>, AccessDenial> {
+        let requesters = RequesterAndApprover::parse(by);
+        let is_enforced = self.access.mode() == EnforcementMode::Closed
+            && Behaviour::new(self.behaviour).enforces_daily_limits();
         let Some(principal) = requesters.requester.filter(|_| is_enforced) else { return Ok(None) };
-        let permissions =
-            self.access.holders().get(&principal).filter(|permissions| permissions.has_daily_limit());
+        let permissions = self
+            .access
+            .permission_table()
+            .get(&principal)
+            .filter(|permissions| permissions.has_daily_limit());
         let Some(permissions) = permissions else { return Ok(None) };
         let (person, today) = (self.access.person_of(&principal), self.limit_day(now));
         let submitter = Submitter { person, registry, files, today };
@@ -134,7 +137,7 @@ impl Directory {
             // The registry handles incomplete and already known instructions.
             BatchOrder::Instruct(candidate)
                 if candidate.violated_invariant(&candidate.name).is_none()
-                    && instruction(registry, &candidate.name).is_none() =>
+                    && find_standing_instruction(registry, &candidate.name).is_none() =>
             {
                 if needs_approval(
                     permissions,
@@ -143,7 +146,7 @@ impl Directory {
                     submitter.peak_daily_total(candidate),
                 ) {
                     let detail = DAILY_LIMIT_MESSAGE.to_owned();
-                    return Err(Rejection::OutOfScope {
+                    return Err(AccessDenial::OutOfScope {
                         principal,
                         operation: Operation::Instruct,
                         subject: detail,

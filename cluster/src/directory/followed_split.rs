@@ -18,7 +18,7 @@ use fen_net::INITIAL_BEHAVIOUR;
 use fen_raft::GroupId;
 
 /// The entry of a new shard's log that stands for the copy. Its own entries follow.
-pub(crate) const COPY_INDEX: u64 = 1;
+pub(crate) const SHARD_COPY_LOG_INDEX: u64 = 1;
 
 /// A step of a split, as the directory's log records it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -115,7 +115,7 @@ impl Directory {
         (split.shard.founders, split.shard.holders, split.shard.wanted) =
             (nodes.clone(), nodes.clone(), nodes);
         (split.let_go_at, split.copied_at, split.end) = (Some(own_index), Some(copy.at), None);
-        standby.places.insert(copy.group, COPY_INDEX);
+        standby.places.insert(copy.group, SHARD_COPY_LOG_INDEX);
         Ok(())
     }
 

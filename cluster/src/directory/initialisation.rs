@@ -1,7 +1,9 @@
 //! Creates the first directory of a cluster: that of a new cluster, or of one that is restored from a backup.
 
 use super::balancer::BalancerState;
-use super::{DIRECTORY_VOTERS, Directory, NodeEntry, SHARDS_MAX, ShardEntry, SlotRange, VERSION};
+use super::{
+    DIRECTORY_FORMAT_VERSION, DIRECTORY_VOTERS, Directory, NodeEntry, SHARDS_MAX, ShardEntry, SlotRange,
+};
 use fen_book::home::SLOTS;
 use fen_net::INITIAL_BEHAVIOUR;
 use std::collections::BTreeMap;
@@ -20,7 +22,7 @@ impl Directory {
             return Err(format!("a cluster needs at least one node and 1 to {SHARDS_MAX} shards"));
         }
         self.replicas = replicas;
-        let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.replicas());
+        let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.desired_replica_count());
         let entry = |shard: u32| {
             let nodes = initial_nodes(&ids, replicas, shard);
             ShardEntry {
@@ -41,7 +43,7 @@ impl Directory {
         // reduced later.
         self.keepers = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
         self.nodes = nodes;
-        (self.version, self.behaviour) = (VERSION, INITIAL_BEHAVIOUR);
+        (self.version, self.behaviour) = (DIRECTORY_FORMAT_VERSION, INITIAL_BEHAVIOUR);
         Ok(())
     }
 
@@ -75,7 +77,7 @@ impl Directory {
         }
         let new_shard = restored.shard_split.as_mut().map(|split| &mut split.shard);
         for (index, shard) in (0..).zip(restored.shards.iter_mut().chain(new_shard)) {
-            shard.founders = initial_nodes(&ids, self.replicas(), index);
+            shard.founders = initial_nodes(&ids, self.desired_replica_count(), index);
             shard.is_copy = false;
             // The shard's snapshot may be older than the cluster directory's, so let the reconciler apply
             // these again.

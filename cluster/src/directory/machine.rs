@@ -2,18 +2,18 @@
 //! rename.
 //!
 //! The machine also holds the payment file registry, which changes more often and is read only on the leader,
-//! so it is not published. A registry entry batch is [`REGISTRY`] followed by the book's own command
+//! so it is not published. A registry entry batch is [`FILE_REGISTRY_TAG`] followed by the book's own command
 //! encoding, whereas a directory change is JSON.
 
 mod followed;
 
 use super::change::DirectoryChange;
-use super::{Directory, NodeEntry, Standby, VERSION};
+use super::{DIRECTORY_FORMAT_VERSION, Directory, NodeEntry, Standby};
 use crate::log_time::LogTime;
-use crate::shard::books::grants::forbidden;
+use crate::shard::books::grants::encode_forbidden_response;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
-use fen_access::day_sums::DaySums;
+use fen_access::day_sums::DailyTotals;
 use fen_book::Timestamp;
 use fen_book::payment_files::{BatchOrder, BatchReply, BatchStatus, Batches};
 use fen_raft::{
@@ -29,34 +29,37 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The subdirectory of a node's data directory that holds this state.
-pub(crate) const SUBDIRECTORY: &str = "directory";
+pub(crate) const DIRECTORY_STATE_DIR: &str = "directory";
 
 /// The first byte of a registry entry batch. No JSON document starts with it.
-const REGISTRY: u8 = 0;
+const FILE_REGISTRY_TAG: u8 = 0;
 
 /// Builds an entry batch from an encoded registry command, which must be valid.
 pub(crate) fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch {
     let mut body = Vec::with_capacity(1 + command.len());
-    body.push(REGISTRY);
+    body.push(FILE_REGISTRY_TAG);
     body.extend_from_slice(command);
     EntryBatch { timestamp, body: Bytes::from(body) }
 }
 
 /// The tag of a registry command preceded by the entry's log time. Used since
-/// [`log_time::SINCE`](crate::log_time::SINCE).
-const REGISTRY_AT: u8 = 1;
+/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](crate::log_time::SINCE).
+const FILE_REGISTRY_TIMED_TAG: u8 = 1;
 
 /// The tag of a registry command preceded by the log time and the requester. Used since
-/// [`grants::SINCE`](crate::shard::books::grants::SINCE).
-const REGISTRY_BY: u8 = 3;
+/// [`grants::AUTHORIZATION_SINCE`](crate::shard::books::grants::AUTHORIZATION_SINCE).
+const FILE_REGISTRY_REQUESTER_TAG: u8 = 3;
 
 /// The tag of an entry batch that only advances the log time, which follows the tag. Used since
-/// [`log_time::SINCE`](crate::log_time::SINCE).
-pub(crate) const IDLE: u8 = 2;
+/// [`log_time::LOG_TIME_BEHAVIOUR_MIN`](crate::log_time::SINCE).
+pub(crate) const IDLE_ENTRY_TAG: u8 = 2;
 
 /// Like [`registry_entry_batch`], with a log time.
 pub(crate) fn registry_entry_batch_at(log_time: u64, timestamp: u64, command: &[u8]) -> EntryBatch {
-    EntryBatch { timestamp, body: [&[REGISTRY_AT][..], &log_time.to_le_bytes(), command].concat().into() }
+    EntryBatch {
+        timestamp,
+        body: [&[FILE_REGISTRY_TIMED_TAG][..], &log_time.to_le_bytes(), command].concat().into(),
+    }
 }
 
 /// Builds a registry entry batch with a log time and the requester's name as recorded in history, prefixed by
@@ -71,20 +74,22 @@ pub(crate) fn registry_entry_batch_by(
     let requester = &requester.as_bytes()[..usize::from(length)];
     EntryBatch {
         timestamp,
-        body: [&[REGISTRY_BY][..], &log_time.to_le_bytes(), &[length], requester, command].concat().into(),
+        body: [&[FILE_REGISTRY_REQUESTER_TAG][..], &log_time.to_le_bytes(), &[length], requester, command]
+            .concat()
+            .into(),
     }
 }
 
 /// Builds an entry batch that only advances the log time.
 pub(crate) fn idle_entry_batch(log_time: u64, timestamp: u64) -> EntryBatch {
-    EntryBatch { timestamp, body: [&[IDLE][..], &log_time.to_le_bytes()].concat().into() }
+    EntryBatch { timestamp, body: [&[IDLE_ENTRY_TAG][..], &log_time.to_le_bytes()].concat().into() }
 }
 
 /// Returns the log time of a directory entry batch, or 0 if it has none.
 pub(crate) fn log_time_of(entry_batch: &EntryBatch) -> u64 {
     match entry_batch.body.split_first() {
-        Some((&REGISTRY, _)) | None => 0,
-        Some((&(REGISTRY_AT | REGISTRY_BY | IDLE), rest)) => {
+        Some((&FILE_REGISTRY_TAG, _)) | None => 0,
+        Some((&(FILE_REGISTRY_TIMED_TAG | FILE_REGISTRY_REQUESTER_TAG | IDLE_ENTRY_TAG), rest)) => {
             rest.first_chunk().map_or(0, |time| u64::from_le_bytes(*time))
         }
         Some(_change) => entry_batch.timestamp,
@@ -96,7 +101,7 @@ pub struct DirectoryMachine {
     directory: Directory,
     batches: Batches,
     /// The amounts submitted today without approval, for users whose grants have a daily limit.
-    submitted: DaySums,
+    submitted: DailyTotals,
     /// The last timestamp given to the registry. Timestamps increase monotonically, regardless of the
     /// leaders' clocks.
     clock: u64,
@@ -120,8 +125,8 @@ struct StoredDirectory {
     /// The encoded registry, in hex.
     #[serde(default)]
     batches: String,
-    #[serde(default, skip_serializing_if = "DaySums::is_empty")]
-    submitted: DaySums,
+    #[serde(default, skip_serializing_if = "DailyTotals::is_empty")]
+    submitted: DailyTotals,
     #[serde(default)]
     clock: u64,
     #[serde(default)]
@@ -140,7 +145,7 @@ impl DirectoryMachine {
         let mut machine = Self {
             directory: Directory::default(),
             batches: Batches::default(),
-            submitted: DaySums::default(),
+            submitted: DailyTotals::default(),
             clock: 0,
             applied: None,
             latest: 0,
@@ -193,7 +198,7 @@ impl DirectoryMachine {
         Ok(())
     }
 
-    fn bytes(&self, mark: &SnapshotMark) -> Vec<u8> {
+    fn encode_state(&self, mark: &SnapshotMark) -> Vec<u8> {
         let stored = StoredDirectory {
             term: mark.position.map(|position| position.term),
             index: mark.position.map(|position| position.index),
@@ -224,11 +229,11 @@ impl DirectoryMachine {
     /// Serialises the complete state for a backup, including the position at which the log continues. The
     /// bytes are identical while nothing changes.
     pub(crate) fn snapshot(&self) -> Vec<u8> {
-        self.bytes(&SnapshotMark { position: self.applied, ..SnapshotMark::default() })
+        self.encode_state(&SnapshotMark { position: self.applied, ..SnapshotMark::default() })
     }
 
     /// The registry of payment files.
-    pub(crate) fn batches(&self) -> &Batches {
+    pub(crate) fn payment_file_registry(&self) -> &Batches {
         &self.batches
     }
 
@@ -237,9 +242,9 @@ impl DirectoryMachine {
         let (first, command) = entry_batch.body.split_first()?;
         let after_log_time = command.get(size_of::<u64>()..).unwrap_or_default();
         match *first {
-            REGISTRY => Some(self.apply_encoded(command, entry_batch.timestamp)),
-            REGISTRY_AT => Some(self.apply_encoded(after_log_time, entry_batch.timestamp)),
-            REGISTRY_BY => Some(self.apply_authorised(after_log_time, entry_batch.timestamp)),
+            FILE_REGISTRY_TAG => Some(self.apply_encoded(command, entry_batch.timestamp)),
+            FILE_REGISTRY_TIMED_TAG => Some(self.apply_encoded(after_log_time, entry_batch.timestamp)),
+            FILE_REGISTRY_REQUESTER_TAG => Some(self.apply_authorised(after_log_time, entry_batch.timestamp)),
             _change => None,
         }
     }
@@ -273,7 +278,7 @@ impl DirectoryMachine {
                 }
                 Ok(MachineResponse(Bytes::from(reply.encode())))
             }
-            Err(rejection) => Ok(MachineResponse(forbidden(&rejection))),
+            Err(rejection) => Ok(MachineResponse(encode_forbidden_response(&rejection))),
         }
     }
 
@@ -326,7 +331,7 @@ impl DirectoryBackup {
     /// Returns the state after applying these further log entries.
     pub(crate) fn replay(self, log: &[(LogPosition, EntryBatch)]) -> io::Result<Self> {
         let disk = Arc::new(MemoryDisk::new());
-        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(SUBDIRECTORY))?;
+        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
         machine.load(&serde_json::to_vec(&self.0)?)?;
         for (log_position, entry_batch) in log {
             machine.apply(*log_position, entry_batch, Recipient::Discard)?;
@@ -337,9 +342,9 @@ impl DirectoryBackup {
     /// Writes the state to a node's disk, so that the node starts from it as one of these replicas.
     pub(crate) fn write(&self, disk: Arc<dyn Disk>, members: &Members) -> io::Result<()> {
         let mark = SnapshotMark::bootstrap(members)?;
-        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(SUBDIRECTORY))?;
+        let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
         machine.load(&serde_json::to_vec(&self.0)?)?;
-        machine.write(&machine.bytes(&mark))
+        machine.write(&machine.encode_state(&mark))
     }
 }
 
@@ -351,9 +356,9 @@ fn newer_release_error(error: impl std::fmt::Display) -> io::Error {
 /// Parses the stored directory, provided that this release supports its version.
 fn parse_stored(bytes: &[u8]) -> io::Result<StoredDirectory> {
     let stored: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
-    if stored.directory.version > VERSION {
+    if stored.directory.version > DIRECTORY_FORMAT_VERSION {
         return Err(io::Error::other(format!(
-            "the cluster directory has version {}; this release supports up to {VERSION}",
+            "the cluster directory has version {}; this release supports up to {DIRECTORY_FORMAT_VERSION}",
             stored.directory.version
         )));
     }
@@ -375,7 +380,7 @@ impl StateMachine for DirectoryMachine {
     ) -> io::Result<MachineResponse> {
         self.latest = self.latest.max(log_time_of(entry_batch));
         self.log_time.observe(self.latest);
-        if entry_batch.body.first() == Some(&IDLE) {
+        if entry_batch.body.first() == Some(&IDLE_ENTRY_TAG) {
             return Ok(MachineResponse::default());
         }
         self.applied = Some(position);
@@ -385,7 +390,7 @@ impl StateMachine for DirectoryMachine {
         // Only a newer release proposes entries that this one cannot read. Skipping one would make this
         // replica diverge.
         let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
-        if let Some(response) = self.follow(&change)? {
+        if let Some(response) = self.apply_if_from_primary(&change)? {
             self.published.send_replace(Arc::new(self.directory.clone()));
             return Ok(response);
         }
@@ -400,7 +405,7 @@ impl StateMachine for DirectoryMachine {
     }
 
     fn checkpoint(&mut self, mark: SnapshotMark) -> io::Result<Checkpoint> {
-        let bytes = self.bytes(&mark);
+        let bytes = self.encode_state(&mark);
         self.write(&bytes)?;
         self.mark = mark.clone();
         Ok(Checkpoint::Complete(StateSnapshot { meta: mark, content: Arc::new(Bytes::from(bytes)) }))
@@ -427,7 +432,7 @@ mod tests {
     use crate::shard::books::grants::NANOSECONDS_PER_DAY;
     use crate::shard::books::parse_rejection;
     use fen_access::Role;
-    use fen_access::access::{Access, AccessChange, AccessCommand, Scope};
+    use fen_access::access::{AccessChange, AccessCommand, AccessControl, Scope};
     use fen_book::payment_files::{BatchFile, BatchState, Instruction};
     use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, Outcome};
     use fen_terms::{Period, PeriodUnit};
@@ -489,15 +494,15 @@ mod tests {
 
         let mark = SnapshotMark { position: Some(position), membership: Bytes::from_static(b"us") };
         machine.checkpoint(mark.clone()).unwrap();
-        let stored = machine.batches().clone();
+        let stored = machine.payment_file_registry().clone();
         let (reopened, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
         assert_eq!((reopened.meta(), changes.borrow().clone()), (mark, directory));
-        assert_eq!((reopened.batches(), reopened.clock), (&stored, 91));
+        assert_eq!((reopened.payment_file_registry(), reopened.clock), (&stored, 91));
     }
 
     /// Returns enforced grants in which a submitter may move 3.00 a day without approval.
-    fn enforced_access() -> Access {
-        let (mut access, all) = (Access::default(), Scope::default());
+    fn enforced_access() -> AccessControl {
+        let (mut access, all) = (AccessControl::default(), Scope::default());
         let daily_limit = Scope { per_day: Some(300), ..Scope::default() };
         for (name, role, scope) in [
             ("sun", Role::SecurityOfficer, all.clone()),
@@ -506,9 +511,11 @@ mod tests {
         ] {
             let command =
                 AccessCommand::Grant { principal: name.parse().unwrap(), role, scope, person: None };
-            access.change(AccessChange::Order { order: command, by: None, at: 1, proposal: None }).unwrap();
+            access
+                .apply_change(AccessChange::Order { order: command, by: None, at: 1, proposal: None })
+                .unwrap();
         }
-        access.change(AccessChange::Close { by: "sun".parse().unwrap(), at: 2 }).unwrap();
+        access.apply_change(AccessChange::Close { by: "sun".parse().unwrap(), at: 2 }).unwrap();
         access
     }
 

@@ -5,7 +5,7 @@ use super::{DIRECTORY_VOTERS, Directory, NodeEntry, SplitOutcome};
 
 impl Directory {
     /// Adds a new node, whose id and addresses must not be in use.
-    fn admit(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+    fn add_new_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
         if node == 0 {
             return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
         }
@@ -24,16 +24,16 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn join(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
+    pub(super) fn join_node(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
         if self.nodes.get(&node) == Some(&entry) && !self.leaving.contains(&node) {
             return Ok(());
         }
-        self.admit(node, entry)?;
+        self.add_new_node(node, entry)?;
         self.narrow_hold();
         if self.keepers.len() < DIRECTORY_VOTERS {
             self.keepers.push(node);
         }
-        let replicas = self.replicas();
+        let replicas = self.desired_replica_count();
         for shard in &mut self.shards {
             if shard.wanted.len() < replicas {
                 shard.wanted.push(node);
@@ -43,7 +43,7 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn replace(&mut self, lost: u64, node: u64, entry: NodeEntry) -> Result<(), String> {
+    pub(super) fn replace_lost_node(&mut self, lost: u64, node: u64, entry: NodeEntry) -> Result<(), String> {
         let is_leaving = self.retired.contains(&lost) || self.leaving.contains(&lost);
         if is_leaving && self.nodes.get(&node) == Some(&entry) {
             return Ok(());
@@ -52,7 +52,7 @@ impl Directory {
             return Err(format!("node {lost} cannot be replaced: it does not exist or is already leaving"));
         }
         self.leaving.insert(lost);
-        self.admit(node, entry)?;
+        self.add_new_node(node, entry)?;
         let swap = |ids: &mut Vec<u64>| match ids.iter_mut().find(|id| **id == lost) {
             Some(id) => {
                 *id = node;
@@ -107,7 +107,7 @@ impl Directory {
         Ok(())
     }
 
-    pub(super) fn retire(&mut self, node: u64) -> Result<(), String> {
+    pub(super) fn finish_node_removal(&mut self, node: u64) -> Result<(), String> {
         if !self.leaving.contains(&node) || self.groups().any(|shard| shard.holders.contains(&node)) {
             return Err(format!("node {node} is not being removed, or still has a shard replica"));
         }

@@ -1,16 +1,16 @@
 //! Removes running nodes, changes node addresses, and records the data directory that identifies each node.
 //!
-//! These changes were introduced in [`SINCE`]. Earlier releases cannot read them, so they are proposed only
+//! These changes were introduced in [`NODE_REMOVAL_BEHAVIOUR_MIN`]. Earlier releases cannot read them, so they are proposed only
 //! once that version is active.
 
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
 
 /// The first behaviour version in which the directory accepts these changes.
-pub(crate) const SINCE: u16 = 2;
+pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
 
 impl Directory {
     /// Starts the permanent removal of a node, reassigning all its replicas.
-    pub(super) fn remove(&mut self, node: u64) -> Result<(), String> {
+    pub(super) fn start_node_removal(&mut self, node: u64) -> Result<(), String> {
         if self.retired.contains(&node) || self.leaving.contains(&node) {
             return Ok(());
         }
@@ -88,7 +88,7 @@ impl Directory {
     }
 
     /// Records the id of the data directory with which a node was first seen.
-    pub(super) fn identify(&mut self, node: u64, data_directory_id: u64) {
+    pub(super) fn record_data_directory_id(&mut self, node: u64, data_directory_id: u64) {
         if self.nodes.contains_key(&node) && data_directory_id != 0 {
             self.folders.entry(node).or_insert(data_directory_id);
         }

@@ -159,15 +159,15 @@ impl ClusterPlacement {
 
     /// Returns the number of replicas on each node.
     pub(crate) fn replica_counts(&self) -> BTreeMap<u64, usize> {
-        self.count(self.shards.iter().flat_map(|shard| shard.replicas.iter().copied()))
+        self.count_per_node(self.shards.iter().flat_map(|shard| shard.replicas.iter().copied()))
     }
 
     /// Returns the number of shards that each node leads.
     pub(crate) fn leader_counts(&self) -> BTreeMap<u64, usize> {
-        self.count(self.shards.iter().filter_map(|shard| shard.leader))
+        self.count_per_node(self.shards.iter().filter_map(|shard| shard.leader))
     }
 
-    fn count(&self, nodes: impl Iterator<Item = u64>) -> BTreeMap<u64, usize> {
+    fn count_per_node(&self, nodes: impl Iterator<Item = u64>) -> BTreeMap<u64, usize> {
         let mut counts: BTreeMap<u64, usize> = self.nodes.keys().map(|node| (*node, 0)).collect();
         for node in nodes {
             *counts.entry(node).or_default() += 1;

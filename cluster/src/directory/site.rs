@@ -10,7 +10,7 @@
 //! grants, which are replicated from the primary.
 
 use super::Directory;
-use fen_access::{Mode, Operation, Principal};
+use fen_access::{EnforcementMode, Operation, Principal};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -220,7 +220,7 @@ impl Directory {
     }
 
     fn promote(&mut self, by: Option<Principal>, at: u64, accept_data_loss: bool) -> Result<(), String> {
-        let is_enforced = self.access.mode() == Mode::Closed;
+        let is_enforced = self.access.mode() == EnforcementMode::Closed;
         let standby = self.standby.as_mut().ok_or("this site is not a standby, so it cannot be promoted")?;
         if standby.is_promoted(accept_data_loss) {
             return Ok(());
@@ -316,9 +316,9 @@ mod tests {
             ("chen", Role::SecurityOfficer),
             ("zhou", Role::SecurityOfficer),
         ] {
-            closed.access.change(grant(name, role)).unwrap();
+            closed.access.apply_change(grant(name, role)).unwrap();
         }
-        closed.access.change(AccessChange::Close { by: principal("chen"), at: 2 }).unwrap();
+        closed.access.apply_change(AccessChange::Close { by: principal("chen"), at: 2 }).unwrap();
         let request_promotion = |directory: &mut Directory, name: &str, at| {
             directory.change_site(SiteChange::Promote {
                 by: Some(principal(name)),

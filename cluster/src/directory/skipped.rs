@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The maximum number of failures without a quorum that are remembered.
-const FAILURES_MAX: usize = 256;
+const UNCONFIRMED_FAILURES_MAX: usize = 256;
 
 /// A skipped command.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -33,7 +33,7 @@ pub struct SkippedCommand {
 
 /// A command at which some replicas have stopped.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-pub struct Failure {
+pub struct ReportedCommandFailure {
     /// The shard.
     pub group: u32,
     /// The command and the reason for its failure.
@@ -86,8 +86,12 @@ impl Directory {
             existing.nodes.clone()
         } else {
             let nodes = BTreeSet::from([node]);
-            self.failures.push(Failure { group, failed: failed.clone(), nodes: nodes.clone() });
-            let excess = self.failures.len().saturating_sub(FAILURES_MAX);
+            self.failures.push(ReportedCommandFailure {
+                group,
+                failed: failed.clone(),
+                nodes: nodes.clone(),
+            });
+            let excess = self.failures.len().saturating_sub(UNCONFIRMED_FAILURES_MAX);
             self.failures.drain(..excess);
             nodes
         };

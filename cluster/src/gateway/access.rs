@@ -6,33 +6,33 @@
 mod requests;
 
 use super::event_outcomes::EventOutcomes;
-use super::{Call, Gateway};
+use super::{CallContext, Gateway};
 use crate::clock::ProposalClock as _;
-use crate::command_subjects::{file_operation, is_standing};
+use crate::command_subjects::{is_standing, payment_file_operation};
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
-use crate::node::access::{forbidden, known_grants};
+use crate::node::access::{forbidden, known_grants_version};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
-use fen_access::{AccessChange, Mode, Operation, Principal, Rejection};
+use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal};
 use fen_book::Behaviour;
 use fen_book::payment_files::BatchOrder;
 use fen_terms::shown::{currency, unsigned_money};
 use std::sync::Arc;
 
 /// Why a merged batch is rejected.
-const SEND_SEPARATELY: &str =
+const MERGED_BATCH_REJECTION: &str =
     "a merged batch cannot wait for approval or count towards a daily limit: send each call separately";
 
 /// Whether a client may merge this caller's calls. A daily limit is charged per request, so a call that is
 /// sent first in a merged batch and then alone would be charged twice.
 pub(super) fn may_merge(directory: &Directory, caller: &Caller) -> bool {
     let permissions =
-        caller.principal.as_ref().and_then(|principal| directory.access.holders().get(principal));
+        caller.principal.as_ref().and_then(|principal| directory.access.permission_table().get(principal));
     !permissions.is_some_and(EffectivePermissions::has_daily_limit)
 }
 
@@ -40,7 +40,7 @@ impl Gateway {
     /// Runs `work` on behalf of a principal, as if a certificate had authenticated them. For in-process
     /// callers.
     pub async fn on_behalf_of<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
-        Arc::new(Caller::in_process(principal, known_grants(&self.context.router.directory())))
+        Arc::new(Caller::in_process(principal, known_grants_version(&self.context.router.directory())))
             .scope(work)
             .await
     }
@@ -50,7 +50,7 @@ impl Gateway {
         caller.record_operation(operation, String::new);
         let directory = self.context.router.directory();
         let mode = directory.access.mode();
-        if mode == Mode::Open || caller.is_approved {
+        if mode == EnforcementMode::Open || caller.is_approved {
             return Ok(());
         }
         let decision =
@@ -62,7 +62,11 @@ impl Gateway {
                 match (operation, principal) {
                     (Operation::BackUp, Some(principal)) => {
                         let scope = "all ledgers and products, which a backup contains".to_owned();
-                        Err(Rejection::OutOfScope { principal: principal.clone(), operation, subject: scope })
+                        Err(AccessDenial::OutOfScope {
+                            principal: principal.clone(),
+                            operation,
+                            subject: scope,
+                        })
                     }
                     _any => Ok(()),
                 }
@@ -79,33 +83,37 @@ impl Gateway {
     fn enforce(
         &self,
         caller: &Caller,
-        mode: Mode,
-        decision: Result<(), Rejection>,
+        mode: EnforcementMode,
+        decision: Result<(), AccessDenial>,
     ) -> Result<(), ServeError> {
         let Err(rejection) = decision else { return Ok(()) };
         let message = rejection.to_string();
-        if mode == Mode::Watched {
-            self.context.access.warn(caller, &message);
+        if mode == EnforcementMode::Watched {
+            self.context.access.warn_unenforced_rejection(caller, &message);
             return Ok(());
         }
         caller.record_rejection(message.clone());
-        let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
+        let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
         Err(if needs_approval { ServeError::NeedsApproval(message) } else { forbidden(message) })
     }
 
     /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
     /// proposal.
-    pub(super) async fn admit(&self, content: CommandContent<'_>, call: &Call) -> Result<(), ServeError> {
+    pub(super) async fn authorise_command(
+        &self,
+        content: CommandContent<'_>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current() else { return Ok(()) };
         let operation = content.operation();
         let directory = self.context.router.directory();
         let mode = directory.access.mode();
-        if mode == Mode::Open || caller.is_approved {
+        if mode == EnforcementMode::Open || caller.is_approved {
             caller.record_operation(operation, String::new);
             return Ok(());
         }
         if caller.is_merged && !may_merge(&directory, &caller) {
-            return Err(forbidden(SEND_SEPARATELY));
+            return Err(forbidden(MERGED_BATCH_REJECTION));
         }
         // Transfers by programs are only recorded in the ledger; those by people are also described in the
         // audit stream.
@@ -124,7 +132,7 @@ impl Gateway {
             None
         };
         let decision = match (&caller.principal, revealed) {
-            (Some(principal), None) if mode == Mode::Closed => {
+            (Some(principal), None) if mode == EnforcementMode::Closed => {
                 let check = Box::pin(self.authorise_daily_limit(
                     &directory,
                     &content,
@@ -140,7 +148,7 @@ impl Gateway {
                 .and(revealed.map_or(Ok(()), Err)),
         };
         let grants = directory.access.grants_version();
-        if let (Err(rejection @ Rejection::NeedsApproval { .. }), Mode::Closed, Some(_)) =
+        if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Closed, Some(_)) =
             (&decision, mode, &caller.principal)
         {
             let approver = self.require_approval(&content, &rejection.to_string(), call).await?;
@@ -156,10 +164,10 @@ impl Gateway {
     pub(super) async fn authorize_and_run<T: EventOutcomes, W: Future<Output = Result<T, ServeError>>>(
         &self,
         content: CommandContent<'_>,
-        call: &Call,
+        call: &CallContext,
         work: impl Fn() -> W,
     ) -> Result<T, ServeError> {
-        self.admit(content, call).await?;
+        self.authorise_command(content, call).await?;
         let result = Box::pin(work()).await;
         self.settle_allowance(&result, call).await;
         let Some(caller) = Caller::current().filter(|caller| !caller.is_approved) else { return result };
@@ -183,21 +191,21 @@ impl Gateway {
         &self,
         content: &CommandContent<'_>,
         reason: &str,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Principal, ServeError> {
         let caller = Caller::current();
         // No single caller would receive the proposal's id, and approving it would post the transfers of all
         // of them.
         if caller.as_ref().is_some_and(|caller| caller.is_merged) {
-            return Err(forbidden(SEND_SEPARATELY));
+            return Err(forbidden(MERGED_BATCH_REJECTION));
         }
         let principal =
             caller.as_ref().and_then(|caller| caller.principal.clone()).ok_or_else(|| forbidden(reason))?;
         let directory = self.context.router.directory();
-        if let Some(permissions) = directory.access.holders().get(&principal)
+        if let Some(permissions) = directory.access.permission_table().get(&principal)
             && let Some(scope) = self.find_out_of_scope(content, permissions, call).await?
         {
-            return Err(forbidden(Rejection::OutOfScope {
+            return Err(forbidden(AccessDenial::OutOfScope {
                 principal,
                 operation: content.operation(),
                 subject: scope,
@@ -212,7 +220,7 @@ impl Gateway {
         if let Some(approver) = approver {
             return Ok(approver.clone());
         }
-        self.propose(caller.as_deref(), reason, proposal, call).await?;
+        self.propose_for_approval(caller.as_deref(), reason, proposal, call).await?;
         Err(forbidden(reason))
     }
 
@@ -220,7 +228,11 @@ impl Gateway {
         self.context.router.clocks().now() / 1_000_000
     }
 
-    pub(super) async fn change_access(&self, change: AccessChange, call: &Call) -> Result<(), ServeError> {
+    pub(super) async fn change_access(
+        &self,
+        change: AccessChange,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
         let active = self.context.router.directory().behaviour;
         if active < LEAVING_SINCE {
             return Err(ServeError::Rejected(format!(
@@ -228,25 +240,29 @@ impl Gateway {
                  the newer release on all nodes, then run fen cluster upgrade"
             )));
         }
-        self.context.router.change(&DirectoryChange::Access(Box::new(change)), call.deadline).await?;
+        self.context
+            .router
+            .submit_directory_change(&DirectoryChange::Access(Box::new(change)), call.deadline)
+            .await?;
         // Refresh, so that the next call to this node is authorised against the change.
         self.context.router.latest_directory(call.deadline).await.map(|_| ())
     }
 
     /// Requires a retry if the grants have changed since the caller was authorised. Used for commands that
     /// this node handles alone, which no shard authorises again.
-    pub(super) async fn check_grants_unchanged(&self, call: &Call) -> Result<(), ServeError> {
+    pub(super) async fn check_grants_unchanged(&self, call: &CallContext) -> Result<(), ServeError> {
         let router = &self.context.router;
         let recorded = Caller::current().and_then(|caller| caller.logged_identity());
-        let Some(recorded) = recorded.filter(|_| router.directory().access.mode() == Mode::Closed) else {
+        let Some(recorded) = recorded.filter(|_| router.directory().access.mode() == EnforcementMode::Closed)
+        else {
             return Ok(());
         };
         let current = router.latest_directory(call.deadline).await?.access.grants_version();
-        if current > recorded.grants() { Err(ServeError::Busy) } else { Ok(()) }
+        if current > recorded.grants_version() { Err(ServeError::Busy) } else { Ok(()) }
     }
 
     /// Waits until every shard enforces the current grants, so that a revoked role is revoked everywhere.
-    pub(super) async fn wait_for_grants(&self, call: &Call) -> Result<(), ServeError> {
+    pub(super) async fn wait_for_grants(&self, call: &CallContext) -> Result<(), ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let version = directory.access.grants_version();
         if directory.behaviour < GRANTS_SINCE {
@@ -265,12 +281,12 @@ impl Gateway {
     }
 
     /// Stores a proposal for approval. The returned rejection explains how to proceed.
-    async fn propose(
+    async fn propose_for_approval(
         &self,
         caller: Option<&Caller>,
         reason: &str,
         mut proposal: Proposal,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         // Nodes of an earlier release do not support reasons.
         if Behaviour::new(self.context.router.directory().behaviour).records_proposal_reasons() {
@@ -294,9 +310,10 @@ impl Gateway {
     /// caller's.
     pub(super) fn authorize_batch_command(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         Self::set_audit_subject(|| describe_batch_command(&command));
-        self.authorize_current(file_operation(&command))?;
+        self.authorize_current(payment_file_operation(&command))?;
         let directory = self.context.router.directory();
-        let (Some(caller), Mode::Watched | Mode::Closed) = (Caller::current(), directory.access.mode())
+        let (Some(caller), EnforcementMode::Watched | EnforcementMode::Closed) =
+            (Caller::current(), directory.access.mode())
         else {
             return Ok(command);
         };
@@ -320,14 +337,14 @@ impl Gateway {
         if !is_own_name {
             let message =
                 format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
-            if mode == Mode::Closed {
+            if mode == EnforcementMode::Closed {
                 caller.record_rejection(message.clone());
                 return Err(forbidden(message));
             }
-            self.context.access.warn(&caller, &message);
-        } else if mode == Mode::Closed {
+            self.context.access.warn_unenforced_rejection(&caller, &message);
+        } else if mode == EnforcementMode::Closed {
             // The registry compares names, so a person must have the same one regardless of the certificate.
-            *actor_name = person.short();
+            *actor_name = person.short_name();
         }
         Ok(command)
     }

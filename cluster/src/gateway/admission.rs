@@ -14,17 +14,17 @@
 
 use super::access::may_merge;
 use super::call_operations::{self, CallAccess};
-use super::outcome::outcome;
+use super::outcome::call_outcome_label;
 use super::{Gateway, rest, sites};
 use crate::node::NodeContext;
-use crate::node::access::known_grants;
+use crate::node::access::known_grants_version;
 use crate::shard::caller::Caller;
 use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
 use fen_access::token::TokenError;
-use fen_access::{Mode, Principal};
+use fen_access::{EnforcementMode, Principal};
 use fen_api::report::EventKind;
 use fen_api::{ACCEPTS_MERGED_KEY, MERGED_KEY, REASON_KEY, RETRIED_KEY};
 use fen_net::CertificateId;
@@ -33,14 +33,14 @@ use std::sync::Arc;
 
 /// The remote end of a connection.
 #[derive(Clone, Debug)]
-pub(crate) struct Peer {
+pub(crate) struct ClientPeer {
     /// The remote address.
     pub(crate) from: IpAddr,
     /// The credential that it presented.
     pub(crate) credential: PresentedCredential,
 }
 
-/// The credential that a [`Peer`] presented.
+/// The credential that a [`ClientPeer`] presented.
 #[derive(Clone, Debug)]
 pub(crate) enum PresentedCredential {
     /// No credential: a loopback connection without TLS.
@@ -90,7 +90,7 @@ impl From<&str> for AuthError {
 /// the connection itself.
 pub(crate) fn authenticate(
     context: &NodeContext,
-    peer: Option<&Peer>,
+    peer: Option<&ClientPeer>,
     headers: &HeaderMap,
 ) -> Result<Caller, AuthError> {
     let from = peer.map(|peer| peer.from);
@@ -99,7 +99,7 @@ pub(crate) fn authenticate(
         let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
         let (_, token) = token.ok_or("authorization: expected a bearer token")?;
-        let principal = issuer.principal(token.trim()).map_err(|error| AuthError {
+        let principal = issuer.authenticate(token.trim()).map_err(|error| AuthError {
             reason: error.to_string(),
             key_is_unknown: error == TokenError::UnknownKey,
         })?;
@@ -165,7 +165,11 @@ fn rejection_response(headers: &HeaderMap, status: StatusCode, reason: &str) -> 
 }
 
 /// Authenticates a call and forwards it if the caller is authorised to make it.
-pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next: Next) -> Response {
+pub(crate) async fn authorise_and_forward_call(
+    State(gateway): State<Gateway>,
+    request: Request,
+    next: Next,
+) -> Response {
     let context = gateway.context();
     let (control, directory) = (&context.access, context.router.directory());
     let mode = directory.access.mode();
@@ -180,11 +184,13 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
     }
     let caller = match authenticated {
         Ok(caller) => {
-            let caller = caller.named_in_log(known_grants(&directory)).with_reason(reason_header(headers));
-            Arc::new(caller.merged(headers.contains_key(MERGED_KEY)))
+            let caller =
+                caller.named_in_log(known_grants_version(&directory)).with_reason(reason_header(headers));
+            Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_KEY)))
         }
         Err(AuthError { reason, .. }) => {
-            let anonymous = Caller::new(None, "", request.extensions().get::<Peer>().map(|peer| peer.from));
+            let anonymous =
+                Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.from));
             anonymous.record_rejection(reason.clone());
             control.audit_call(&anonymous, mode, call, "refused");
             return rejection_response(headers, StatusCode::UNAUTHORIZED, &reason);
@@ -192,7 +198,9 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
     };
     let decision = match named_call {
         CallAccess::Operation(operation) => gateway.authorize(&caller, operation),
-        CallAccess::Unknown if mode == Mode::Closed => return rest::not_found(headers.clone()).await,
+        CallAccess::Unknown if mode == EnforcementMode::Closed => {
+            return rest::not_found(headers.clone()).await;
+        }
         CallAccess::Unrestricted | CallAccess::ByContent | CallAccess::Unknown => Ok(()),
     };
     let decision = decision.map_err(|error| error.to_string());
@@ -208,9 +216,9 @@ pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next
     if caller.was_retried() {
         response.headers_mut().insert(RETRIED_KEY, HeaderValue::from_static("true"));
     }
-    control.audit_call(&caller, mode, call, outcome(&response));
+    control.audit_call(&caller, mode, call, call_outcome_label(&response));
     if let Some(rejection) = control.rejection_event(&caller) {
-        context.router.recent().record(EventKind::Refusal, rejection);
+        context.router.recent_activity().record(EventKind::Refusal, rejection);
     }
     response
 }

@@ -1,10 +1,10 @@
 //! Deposit products and account agreements. Like loan products, deposit products go through the cluster
 //! directory so that shards added later have them too. Everything else goes to the account's shard.
 
-use super::locate::{locates_by_home, uncontested_runs};
-use super::microfinance::has_parties;
+use super::locate::{locates_by_home, split_at_id_conflicts};
+use super::microfinance::may_involve_other_shards;
 use super::receivables::is_sale;
-use super::{Call, Gateway, malformed_response, not_bootstrapped};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
@@ -28,7 +28,7 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 
 /// Returns a deposit product's key in the cluster directory, which cannot collide with a loan product's id.
-fn directory_key(id: u128) -> String {
+fn deposit_product_key(id: u128) -> String {
     format!("deposit/{id}")
 }
 
@@ -37,16 +37,16 @@ fn result_of(status: Status) -> wire::Result {
 }
 
 /// The operations that the gateway itself rejects, by index.
-type Rejections = BTreeMap<usize, Status>;
+type RejectionsByIndex = BTreeMap<usize, Status>;
 
 /// Returns the operations that were not rejected and go to shards.
-fn without_rejected<T>(rejections: &Rejections, operations: Vec<T>) -> Vec<T> {
+fn without_rejected<T>(rejections: &RejectionsByIndex, operations: Vec<T>) -> Vec<T> {
     let others = operations.into_iter().enumerate().filter(|(index, _)| !rejections.contains_key(index));
     others.map(|(_, operation)| operation).collect()
 }
 
 /// Inserts the rejections into the shards' results at their original indexes.
-fn with_rejections(rejections: Rejections, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
+fn with_rejections(rejections: RejectionsByIndex, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
     for (index, status) in rejections {
         results.insert(index, result_of(status));
     }
@@ -55,10 +55,10 @@ fn with_rejections(rejections: Rejections, mut results: Vec<wire::Result>) -> Ve
 
 impl Gateway {
     /// Decodes and executes one packed command.
-    pub(super) async fn agreements(
+    pub(super) async fn execute_agreement_command(
         &self,
         command: &[u8],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         match AgreementCommand::decode(command).map_err(ServeError::Rejected)? {
             AgreementCommand::PutProduct(product) => {
@@ -73,7 +73,7 @@ impl Gateway {
     pub(super) async fn put_deposit_product(
         &self,
         product: &DepositProduct,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         let required = if product.terms.has_extended_fields() {
             Behaviour::since(Behaviour::supports_extended_deposit_terms)
@@ -85,7 +85,7 @@ impl Gateway {
             return Ok(result_of(status));
         }
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
-        let (id, ledger) = (directory_key(product.id), product.ledger.get());
+        let (id, ledger) = (deposit_product_key(product.id), product.ledger.get());
         let entry = ProductEntry { id, ledger, command: HEXLOWER.encode(&command) };
         let accounts =
             DepositRole::ALL.map(|role| deposit_control_account(product.id, role).get()).into_iter();
@@ -109,7 +109,7 @@ impl Gateway {
     pub(super) async fn apply_agreements(
         &self,
         operations: Vec<AgreementOrder>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting(Behaviour::THIRD, call).await?;
         self.require_microfinance(&operations, call).await?;
@@ -125,14 +125,17 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
-        let runs =
-            if is_sharded { uncontested_runs(operations, created_by_agreement) } else { vec![operations] };
+        let runs = if is_sharded {
+            split_at_id_conflicts(operations, created_by_agreement)
+        } else {
+            vec![operations]
+        };
         let mut results = Vec::with_capacity(operations.len());
         // An operation with parties on other shards is checked against the results of the earlier ones.
-        let is_separate = |operation: &AgreementOrder| is_sharded && has_parties(operation);
+        let is_separate = |operation: &AgreementOrder| is_sharded && may_involve_other_shards(operation);
         let mut parts = Vec::new();
         for run in runs {
             parts.extend(run.chunk_by(|one, next| !is_separate(one) && !is_separate(next)));
@@ -154,7 +157,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         operation: &AgreementOrder,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         if let Some(status) = self.check_parties(operation, call).await? {
             return Ok(result_of(Status::Microfinance(status)));
@@ -171,7 +174,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: Vec<AgreementOrder>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         if operations.iter().any(|operation| operation.act.is_bank_wide()) {
             return self.apply_on_all_shards(directory, &operations, call).await;
@@ -226,13 +229,13 @@ impl Gateway {
     async fn disburse_decided(
         &self,
         loans: Vec<DecidedLoan>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
-        self.admit(CommandContent::Agreements(&decisions), call).await?;
-        if let Err(rejection) = self.admit(CommandContent::Orders(&operations), call).await {
+        self.authorise_command(CommandContent::Agreements(&decisions), call).await?;
+        if let Err(rejection) = self.authorise_command(CommandContent::Orders(&operations), call).await {
             // The decision is recorded even if the caller may not disburse or the loan needs approval.
             self.apply_agreements(decisions, call).await?;
             return Err(rejection);
@@ -246,10 +249,11 @@ impl Gateway {
         &self,
         directory: &Directory,
         loans: &[DecidedLoan],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
-        let runs = if is_sharded { uncontested_runs(loans, created_by_decided_loan) } else { vec![loans] };
+        let runs =
+            if is_sharded { split_at_id_conflicts(loans, created_by_decided_loan) } else { vec![loans] };
         let mut results = Vec::with_capacity(loans.len());
         for run in runs {
             let decisions: Vec<AgreementOrder> = run.iter().map(DecidedLoan::recorded).collect();
@@ -279,20 +283,21 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
-        call: &Call,
-    ) -> Result<Rejections, ServeError> {
+        call: &CallContext,
+    ) -> Result<RejectionsByIndex, ServeError> {
         let decided = operations
             .iter()
             .enumerate()
             .filter_map(|(position, operation)| Some((position, recorded_decision(operation)?)));
         let (indexes, ids): (Vec<usize>, Vec<u128>) = decided.unzip();
-        let mut rejections = Rejections::new();
+        let mut rejections = RejectionsByIndex::new();
         if ids.is_empty() || directory.shards.len() < 2 {
             return Ok(rejections);
         }
         if locates_by_home(directory) {
             let wanted = ids.iter().map(|id| (*id, None)).collect();
-            let shards = self.locate(directory, IdKind::Decision, wanted, &call.leaders_only()).await?;
+            let shards =
+                self.locate_owning_shards(directory, IdKind::Decision, wanted, &call.leaders_only()).await?;
             for (position, id) in indexes.into_iter().zip(&ids) {
                 if let Some(holder) = shards.get(id)
                     && *holder != shard_of(directory, operations[position].account_id)?
@@ -302,7 +307,7 @@ impl Gateway {
             }
             return Ok(rejections);
         }
-        let query = ShardQuery::Report(wire::Command { json: Report::Decisions(ids).line() });
+        let query = ShardQuery::Report(wire::Command { json: Report::Decisions(ids).to_request_line() });
         let found = self.query_all_as::<wire::LoanDocuments>(&query, &call.leaders_only()).await?;
         for (index, position) in indexes.into_iter().enumerate() {
             let has_decision =
@@ -324,7 +329,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let encode = |operations| AgreementCommand::Orders(operations).encode();
         let mut results = Vec::with_capacity(operations.len());

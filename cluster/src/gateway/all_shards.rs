@@ -1,9 +1,9 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::{Call, Gateway, malformed_response, not_bootstrapped};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
-use crate::node::router::gather::{IsCertain, Responses, ShardRead, all_parts};
+use crate::node::router::gather::{IsResultDetermined, ShardRead, ShardResponses, require_all_parts};
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use bytes::Bytes;
 use fen_access::Operation;
@@ -26,7 +26,7 @@ impl Gateway {
         &self,
         group: GroupId,
         query: &ShardQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Bytes, ServeError> {
         if !call.allows_replica_reads && query.blocks_commands() {
             return self.context.router.read_from_follower(group, query, call.deadline).await;
@@ -45,7 +45,7 @@ impl Gateway {
         &'a self,
         shards: &[GroupId],
         query: &'a ShardQuery,
-        call: &'a Call,
+        call: &'a CallContext,
     ) -> Vec<ShardRead<'a>> {
         let read =
             |group: &GroupId| -> ShardRead<'a> { (*group, self.read_shard(*group, query, call).boxed()) };
@@ -57,10 +57,10 @@ impl Gateway {
         &self,
         shards: Vec<GroupId>,
         query: &ShardQuery,
-        call: &Call,
-    ) -> Result<Responses, ServeError> {
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
         let (shards, reads): (Vec<GroupId>, Vec<_>) = self.reads_of(&shards, query, call).into_iter().unzip();
-        let responses = all_parts(join_all(reads).await)?;
+        let responses = require_all_parts(join_all(reads).await)?;
         Ok(shards.into_iter().zip(responses).collect())
     }
 
@@ -68,8 +68,8 @@ impl Gateway {
     pub(super) fn query_all<'a>(
         &'a self,
         query: &'a ShardQuery,
-        call: &'a Call,
-    ) -> BoxFuture<'a, Result<Responses, ServeError>> {
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
         Box::pin(async move { self.query_shards(self.home_shards(u128::MAX)?, query, call).await })
     }
 
@@ -77,11 +77,11 @@ impl Gateway {
     pub(super) async fn query_until_certain(
         &self,
         query: &ShardQuery,
-        is_certain: IsCertain<'_>,
-        call: &Call,
-    ) -> Result<Responses, ServeError> {
+        is_certain: IsResultDetermined<'_>,
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
         let reads = self.reads_of(&self.home_shards(u128::MAX)?, query, call);
-        self.context.router.gather(reads, is_certain).await
+        self.context.router.gather_shard_reads(reads, is_certain).await
     }
 
     /// Queries all shards and omits those that are down, unless all are. For data that every shard has, and for
@@ -89,11 +89,11 @@ impl Gateway {
     pub(super) fn query_reachable<'a>(
         &'a self,
         query: &'a ShardQuery,
-        call: &'a Call,
-    ) -> BoxFuture<'a, Result<Responses, ServeError>> {
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
         Box::pin(async move {
             let shards = self.home_shards(u128::MAX)?;
-            let mut responses = Responses::new();
+            let mut responses = ShardResponses::new();
             if shards.len() > 1 {
                 let mut reads = Vec::with_capacity(shards.len());
                 for read in self.reads_of(&shards, query, call) {
@@ -112,7 +112,7 @@ impl Gateway {
     pub(super) async fn query_all_as<M: Message + Default>(
         &self,
         query: &ShardQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<(GroupId, M)>, ServeError> {
         let responses = self.query_all(query, call).await?.into_iter();
         responses
@@ -151,7 +151,7 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
         make_query: impl Fn(wire::Ids) -> ShardQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
         let make_query = &make_query;
         let requests = self.indexes_by_shard(ids)?.into_iter().map(|(group, indexes)| async move {
@@ -159,13 +159,13 @@ impl Gateway {
             let response = self.read_shard(group, &make_query(ids), call).await?;
             Ok((indexes, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
         });
-        all_parts(join_all(requests).await)
+        require_all_parts(join_all(requests).await)
     }
 
     pub(super) async fn lookup_accounts(
         &self,
         ids: &wire::Ids,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
@@ -180,7 +180,7 @@ impl Gateway {
             for (index, shard_result) in indexes.into_iter().zip(part.found) {
                 let merged = &mut found[index].account;
                 *merged = match (merged.take(), shard_result.account) {
-                    (Some(one), Some(other)) => Some(sum(&one, &other)?),
+                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
                     (one, other) => one.or(other),
                 };
             }
@@ -197,7 +197,7 @@ impl Gateway {
     pub(super) async fn lookup_positions(
         &self,
         ids: &wire::Ids,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Positions, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::Position::default(); ids.ids.len()];
@@ -212,7 +212,7 @@ impl Gateway {
                 merged.pendings.extend(shard_result.pendings);
                 merged.limit = merged.limit.or(shard_result.limit);
                 merged.account = match (merged.account.take(), shard_result.account) {
-                    (Some(one), Some(other)) => Some(sum(&one, &other)?),
+                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
                     (one, other) => one.or(other),
                 };
             }
@@ -233,7 +233,7 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
         found: &mut [wire::Position],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.context.router.directory();
         let mut open: Vec<(wire::Uint128, &mut wire::Position)> = ids
@@ -280,7 +280,7 @@ impl Gateway {
         &self,
         account: wire::Uint128,
         position: &wire::Position,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<bool, ServeError> {
         if position.account.is_none_or(|account| records::wide(account.credits_pending) == 0) {
             return Ok(false);
@@ -301,7 +301,7 @@ impl Gateway {
     pub(super) async fn lookup_transfers(
         &self,
         ids: wire::Ids,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         let transfers = self.find_transfers(ids.clone(), call).await;
         // Looking up a customer's payment counts as access to that customer.
@@ -320,7 +320,11 @@ impl Gateway {
         Ok(transfers)
     }
 
-    async fn find_transfers(&self, ids: wire::Ids, call: &Call) -> Result<wire::Transfers, ServeError> {
+    async fn find_transfers(
+        &self,
+        ids: wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::Transfers, ServeError> {
         let directory = self.context.router.directory();
         if !call.allows_replica_reads && !call.wants_internal && directory.may_have_clearing() {
             let ids: Vec<TransferId> =
@@ -362,7 +366,7 @@ impl Gateway {
     pub(super) async fn lookup_loans(
         &self,
         ids: wire::Ids,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::LoanDocuments, ServeError> {
         let ids = ids.ids.into_iter().map(|id| records::wide(Some(id))).collect();
         let found = self.report(&Report::Loans(ids), call).await?.into_iter();
@@ -371,7 +375,11 @@ impl Gateway {
     }
 
     /// Returns the loans and credit lines of the given accounts.
-    pub(super) async fn loans_of(&self, accounts: &wire::Ids, call: &Call) -> Result<wire::Ids, ServeError> {
+    pub(super) async fn loans_of(
+        &self,
+        accounts: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<wire::Ids, ServeError> {
         Self::set_audit_subject(|| describe_accounts(accounts));
         let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuery::LoansOf, call).await?;
         let mut ids = wire::Ids { ids: parts.into_iter().flat_map(|(_, part)| part.ids).collect() };
@@ -388,11 +396,11 @@ impl Gateway {
     pub(super) async fn query_accounts(
         &self,
         mut filter: wire::QueryFilter,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| format!("all accounts, ledger {}, code {}", filter.ledger, filter.code));
         if let Some(scope) = self.read_scope(Operation::ReadAccounts) {
-            filter.ledger = scope.ledger(Some(filter.ledger))?.unwrap_or_default();
+            filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
         }
         let mut accounts: Vec<wire::Account> = Vec::new();
         for (_group, part) in
@@ -405,7 +413,7 @@ impl Gateway {
         let mut merged: Vec<wire::Account> = Vec::with_capacity(accounts.len());
         for account in accounts {
             match merged.last_mut() {
-                Some(last) if id(last) == id(&account) => *last = sum(last, &account)?,
+                Some(last) if id(last) == id(&account) => *last = sum_bank_account_parts(last, &account)?,
                 _another => merged.push(account),
             }
         }
@@ -418,11 +426,11 @@ impl Gateway {
     pub(super) async fn query_transfers(
         &self,
         mut filter: wire::QueryFilter,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         Self::set_audit_subject(|| format!("all transfers, ledger {}, code {}", filter.ledger, filter.code));
         if let Some(scope) = self.read_scope(Operation::ReadTransfers) {
-            filter.ledger = scope.ledger(Some(filter.ledger))?.unwrap_or_default();
+            filter.ledger = scope.resolve_ledger_filter(Some(filter.ledger))?.unwrap_or_default();
         }
         let mut transfers: Vec<wire::Transfer> = Vec::new();
         for (_group, part) in
@@ -440,7 +448,7 @@ impl Gateway {
     }
 
     /// Returns the totals of each ledger across all shards.
-    pub(crate) async fn trial_balance(&self, call: &Call) -> Result<wire::TrialBalance, ServeError> {
+    pub(crate) async fn trial_balance(&self, call: &CallContext) -> Result<wire::TrialBalance, ServeError> {
         let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
         for (_group, part) in self.totals_parts(call).await? {
             for totals in part.ledgers {
@@ -471,7 +479,7 @@ impl Gateway {
     pub(super) async fn account_transfers(
         &self,
         filter: wire::AccountFilter,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         Self::set_audit_subject(|| {
             describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() })
@@ -498,7 +506,11 @@ impl Gateway {
     }
 
     /// Returns whether the caller's grants cover an account. A scoped grant never covers a missing account.
-    pub(super) async fn is_account_in_scope(&self, account: u128, call: &Call) -> Result<bool, ServeError> {
+    pub(super) async fn is_account_in_scope(
+        &self,
+        account: u128,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
         if self.read_scope(Operation::ReadAccounts).is_none() {
             return Ok(true);
         }
@@ -510,7 +522,7 @@ impl Gateway {
     pub(super) async fn balances(
         &self,
         filter: wire::AccountFilter,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::BalanceLines, ServeError> {
         let account = records::wide(filter.account_id);
         Self::set_audit_subject(|| format!("account {account}"));
@@ -526,7 +538,7 @@ impl Gateway {
         &self,
         account: u128,
         query: &ShardQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Bytes, ServeError> {
         match &self.home_shards(account)?[..] {
             [home] => self.read_shard(*home, query, call).await,
@@ -540,7 +552,7 @@ impl Gateway {
 }
 
 /// Returns whether the responses to a [`ShardQuery::Transfers`] have the payer's record of every id.
-fn has_all_transfers(responses: &Responses) -> bool {
+fn has_all_transfers(responses: &ShardResponses) -> bool {
     let mut are_found: Vec<bool> = Vec::new();
     for (_group, response) in responses {
         let Ok(part) = peer_request::decode_message::<wire::Transfers>(response.clone()) else {
@@ -619,7 +631,10 @@ fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
 }
 
 /// Adds two parts of an internal bank account.
-pub(super) fn sum(one: &wire::Account, other: &wire::Account) -> Result<wire::Account, ServeError> {
+pub(super) fn sum_bank_account_parts(
+    one: &wire::Account,
+    other: &wire::Account,
+) -> Result<wire::Account, ServeError> {
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
         let sum = records::wide(one).checked_add(records::wide(other));
         let overflow =

@@ -1,8 +1,8 @@
 //! Takes a consistent snapshot of all shards; `shard/snapshot.rs` explains why it is consistent. Before it is
 //! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
-use super::clearing_check::{self, Cuts, Imbalances};
-use super::{Call, Gateway, malformed_response, not_bootstrapped};
+use super::clearing_check::{self, ClearingImbalances, CutsByShard};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
 use crate::node::router::RoutedResponse;
@@ -15,16 +15,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The maximum number of attempts while leaders or the cluster directory change.
-const ATTEMPTS_MAX: u32 = 10;
+const BACKUP_ATTEMPTS_MAX: u32 = 10;
 /// The timeout of one attempt, from pause to resume. Slightly shorter than the time after which a leader
 /// resumes on its own.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
+const BACKUP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// The delay between attempts.
-const RETRY_DELAY: Duration = Duration::from_millis(200);
+const BACKUP_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 impl Gateway {
     /// Takes a snapshot that can then be read in chunks.
-    pub(super) async fn begin_backup(&self, call: &Call) -> Result<wire::BackupReply, ServeError> {
+    pub(super) async fn begin_backup(&self, call: &CallContext) -> Result<wire::BackupReply, ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped());
@@ -40,13 +40,13 @@ impl Gateway {
             attempts += 1;
             match self.take_checked_snapshot(&mut previous_imbalance, call).await {
                 Ok(reply) => return Ok(reply),
-                Err(error) if attempts >= ATTEMPTS_MAX || Instant::now() >= call.deadline => {
+                Err(error) if attempts >= BACKUP_ATTEMPTS_MAX || Instant::now() >= call.deadline => {
                     return Err(error);
                 }
                 Err(error) => tracing::info!(fault = %error, "retrying the backup snapshot"),
             }
             // Let the cross-shard steps that had to wait run first.
-            tokio::time::sleep(RETRY_DELAY).await;
+            tokio::time::sleep(BACKUP_RETRY_DELAY).await;
         }
     }
 
@@ -54,7 +54,7 @@ impl Gateway {
     pub(super) async fn read_backup(
         &self,
         request: wire::BackupPieceRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::BackupPiece, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let query = ShardQuery::BackupPiece(request);
@@ -72,8 +72,8 @@ impl Gateway {
     /// returned with its findings.
     async fn take_checked_snapshot(
         &self,
-        previous_imbalance: &mut Option<Imbalances>,
-        call: &Call,
+        previous_imbalance: &mut Option<ClearingImbalances>,
+        call: &CallContext,
     ) -> Result<wire::BackupReply, ServeError> {
         let (reply, cuts) = self.take_snapshot(call.deadline).await?;
         let Some(imbalance) = self.compare_cuts(&cuts, call).await? else { return Ok(reply) };
@@ -92,7 +92,7 @@ impl Gateway {
         Ok(wire::BackupReply { is_checked: true, faults: findings, ..reply })
     }
 
-    async fn take_snapshot(&self, deadline: Instant) -> Result<(wire::BackupReply, Cuts), ServeError> {
+    async fn take_snapshot(&self, deadline: Instant) -> Result<(wire::BackupReply, CutsByShard), ServeError> {
         let cached_directory = self.context.router.directory();
         if !cached_directory.is_initialised() {
             return Err(not_bootstrapped());
@@ -101,7 +101,7 @@ impl Gateway {
         let snapshot = crate::node::identity::random_id();
         let run_step = |step, deadline| self.step_all_shards(snapshot, step, deadline);
         run_step(PictureMove::Prepare, deadline).await?;
-        let attempt_deadline = deadline.min(Instant::now() + ATTEMPT_TIMEOUT);
+        let attempt_deadline = deadline.min(Instant::now() + BACKUP_ATTEMPT_TIMEOUT);
         let taken = async {
             run_step(PictureMove::StandStill, attempt_deadline).await?;
             let before = self.read_leader_directory(attempt_deadline).await?;
@@ -116,7 +116,7 @@ impl Gateway {
         };
         let taken = taken.await;
         // Resume the shards regardless of the outcome.
-        let resumed = run_step(PictureMove::GoOn, Instant::now() + ATTEMPT_TIMEOUT).await;
+        let resumed = run_step(PictureMove::GoOn, Instant::now() + BACKUP_ATTEMPT_TIMEOUT).await;
         let (directory, _) = (taken?, resumed?);
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
         if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
@@ -128,7 +128,7 @@ impl Gateway {
                 "shard {shard} is being created: retry when it is ready"
             )));
         }
-        let (mut parts, mut cuts) = (Vec::new(), Cuts::new());
+        let (mut parts, mut cuts) = (Vec::new(), CutsByShard::new());
         for (group, finished) in shards.iter().zip(run_step(PictureMove::Finish, deadline).await?) {
             parts.push(wire::BackupPart { group: group.0, node: finished.leader.0 });
             cuts.push((

@@ -4,9 +4,9 @@
 use crate::gateway::Gateway;
 use crate::node::backup::SnapshotSource;
 use crate::shard::books::ShardLedger;
-use crate::shard::read_books;
+use crate::shard::restore_ledger;
 use crate::shard::shard_dir::ShardDir;
-use crate::shard::snapshot::{Contents, pack_page_id};
+use crate::shard::snapshot::{SnapshotContents, pack_page_id};
 use bytes::Bytes;
 use fen_api::ClientError;
 use fen_api::wire::cluster_server::Cluster;
@@ -34,7 +34,7 @@ pub async fn open_in_memory(
     let mut shards = Vec::new();
     for part in &snapshot.parts {
         let reader = ChunkReader { gateway, snapshot: snapshot.picture, part: *part };
-        let contents = Contents::decode(Bytes::from(reader.read_all(What::ContentsFrom).await?));
+        let contents = SnapshotContents::decode(Bytes::from(reader.read_all(What::ContentsFrom).await?));
         let contents = contents.ok_or("cannot read the snapshot's table of contents")?;
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
@@ -98,12 +98,12 @@ impl ChunkReader<'_> {
 fn restore_shard(
     group: u32,
     behaviour_max: u16,
-    contents: &Contents,
+    contents: &SnapshotContents,
     pages: &[u8],
     segments: &[Vec<u8>],
 ) -> io::Result<ShardLedger> {
     let shard_folder = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("trial"))?;
-    let (mut store, journal) = (shard_folder.store()?, shard_folder.journal()?);
+    let (mut store, journal) = (shard_folder.open_checkpoint_store()?, shard_folder.journal()?);
     for (segment, bytes) in contents.segments.iter().zip(segments) {
         let installed = journal.install_segment(segment.number, &segment.hash, bytes);
         installed.map_err(io::Error::other)?;
@@ -113,5 +113,5 @@ fn restore_shard(
         draft.put(page.id, bytes).map_err(io::Error::other)?;
     }
     draft.finish(&contents.header).map_err(io::Error::other)?;
-    read_books(group, behaviour_max, &shard_folder.store()?, &Arc::new(journal))
+    restore_ledger(group, behaviour_max, &shard_folder.open_checkpoint_store()?, &Arc::new(journal))
 }

@@ -2,15 +2,15 @@
 //! texts from those files, which are stored on every node.
 
 use super::reading_scope::ReadingScope;
-use super::{Call, Gateway, malformed_response, not_bootstrapped, status};
-use crate::command_subjects::{file_operation, is_standing, needs_approval};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped, to_grpc_status};
+use crate::command_subjects::{is_standing, needs_approval, payment_file_operation};
 use crate::error::ServeError;
 use crate::node::access::{forbidden, record_rejection};
-use crate::peer_request::{self, PeerRequest, ShardQuery, TextsRequest};
+use crate::peer_request::{self, PeerRequest, RemittanceTextsRequest, ShardQuery};
 use crate::shard::books::parse_rejection;
 use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
-use fen_access::{Mode, Operation};
+use fen_access::{EnforcementMode, Operation};
 use fen_api::batches::ENTRIES_MAX;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{batches, records, wire};
@@ -63,64 +63,65 @@ impl FileVisibility {
 #[tonic::async_trait]
 impl Batches for Gateway {
     async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let command = batches::order(request.into_inner())
             .ok_or_else(|| Status::invalid_argument("order: missing, or not supported by this release"))?;
         if !self.context.router.directory().is_initialised() {
-            return Err(status(not_bootstrapped()));
+            return Err(to_grpc_status(not_bootstrapped()));
         }
         let command = self
             .authorize_batch_command(command)
             .and_then(|command| self.apply_amount_limit(command))
-            .map_err(status)?;
-        self.check_ledger_scope(&command, &call).await.map_err(status)?;
+            .map_err(to_grpc_status)?;
+        self.check_ledger_scope(&command, &call).await.map_err(to_grpc_status)?;
         let query = PeerRequest::Batch(command.encode().into());
-        let response = self.context.router.request_directory(&query, call.deadline).await.map_err(status)?;
+        let response =
+            self.context.router.request_directory(&query, call.deadline).await.map_err(to_grpc_status)?;
         if let Some(reason) = parse_rejection(&response) {
             let error = crate::compat_0_2_0_3::decode_denial(reason);
             record_rejection(&error);
-            return Err(status(error));
+            return Err(to_grpc_status(error));
         }
-        let reply = BatchReply::decode(&response).ok_or_else(|| status(malformed_response()))?;
+        let reply = BatchReply::decode(&response).ok_or_else(|| to_grpc_status(malformed_response()))?;
         Ok(Response::new(batches::reply_message(&reply)))
     }
 
     async fn list(&self, request: Request<wire::BatchQuery>) -> RpcReply<wire::BatchList> {
-        let call = Call::from_metadata(request.metadata());
-        Ok(Response::new(self.list_batches(request.into_inner(), &call).await.map_err(status)?))
+        let call = CallContext::from_metadata(request.metadata());
+        Ok(Response::new(self.list_batches(request.into_inner(), &call).await.map_err(to_grpc_status)?))
     }
 
     async fn standing(&self, request: Request<wire::StandingQuery>) -> RpcReply<wire::StandingList> {
-        let call = Call::from_metadata(request.metadata());
-        Ok(Response::new(self.list_standing(request.into_inner(), &call).await.map_err(status)?))
+        let call = CallContext::from_metadata(request.metadata());
+        Ok(Response::new(self.list_standing(request.into_inner(), &call).await.map_err(to_grpc_status)?))
     }
 
     async fn moved(&self, request: Request<wire::MovedQuery>) -> RpcReply<wire::MovedReply> {
-        let call = Call::from_metadata(request.metadata());
-        Ok(Response::new(self.moved_by(request.into_inner(), &call).await.map_err(status)?))
+        let call = CallContext::from_metadata(request.metadata());
+        Ok(Response::new(self.moved_by(request.into_inner(), &call).await.map_err(to_grpc_status)?))
     }
 
     async fn keep_texts(&self, request: Request<wire::TextsPiece>) -> RpcReply<wire::TextsNodes> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let chunk = request.into_inner();
-        self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(status)?;
-        let command = TextsRequest::Store(chunk);
+        self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
+        let command = RemittanceTextsRequest::Store(chunk);
         Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
     }
 
     async fn read_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsPiece> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let query = request.into_inner();
         Self::set_audit_subject(|| format!("texts of payment file {:x}", records::wide(query.key)));
-        if !self.is_file_visible(query.key, &call).await.map_err(status)? {
+        if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
             return Ok(Response::new(wire::TextsPiece::default()));
         }
         let chunk = self.context.router.read_texts_chunk(query, call.deadline).await;
-        Ok(Response::new(chunk.map_err(status)?))
+        Ok(Response::new(chunk.map_err(to_grpc_status)?))
     }
 
     async fn list_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::Ids> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         Self::set_audit_subject(|| "which payment files have texts".to_owned());
         let found = self.context.router.texts_keys(request.into_inner(), call.deadline).await;
         if self.read_scope(Operation::ReadTransfers).is_none() {
@@ -128,7 +129,7 @@ impl Batches for Gateway {
         }
         let mut visible = wire::Ids::default();
         for key in found.ids {
-            if self.is_file_visible(Some(key), &call).await.map_err(status)? {
+            if self.is_file_visible(Some(key), &call).await.map_err(to_grpc_status)? {
                 visible.ids.push(key);
             }
         }
@@ -136,10 +137,10 @@ impl Batches for Gateway {
     }
 
     async fn erase_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsNodes> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let query = request.into_inner();
-        self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(status)?;
-        let command = TextsRequest::Erase(query);
+        self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
+        let command = RemittanceTextsRequest::Erase(query);
         Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
     }
 }
@@ -150,8 +151,8 @@ impl Gateway {
     fn apply_amount_limit(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         let (directory, caller) = (self.context.router.directory(), Caller::current());
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let permissions = principal.and_then(|principal| directory.access.holders().get(principal));
-        let (Some(principal), Some(permissions), Mode::Closed) =
+        let permissions = principal.and_then(|principal| directory.access.permission_table().get(principal));
+        let (Some(principal), Some(permissions), EnforcementMode::Closed) =
             (principal, permissions, directory.access.mode())
         else {
             return Ok(command);
@@ -190,8 +191,8 @@ impl Gateway {
 
     /// Checks that the caller's ledger scope covers the file that a command refers to. The registry checks
     /// the other commands by their own content.
-    async fn check_ledger_scope(&self, command: &BatchOrder, call: &Call) -> Result<(), ServeError> {
-        let operation = file_operation(command);
+    async fn check_ledger_scope(&self, command: &BatchOrder, call: &CallContext) -> Result<(), ServeError> {
+        let operation = payment_file_operation(command);
         match command {
             BatchOrder::Cancel { key, .. }
             | BatchOrder::Report { key, .. }
@@ -217,7 +218,7 @@ impl Gateway {
         &self,
         operation: Operation,
         key: Option<wire::Uint128>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let Some(scope) = self.read_scope(operation) else { return Ok(()) };
         match self.registered_file(key, call).await? {
@@ -232,7 +233,7 @@ impl Gateway {
     async fn registered_file(
         &self,
         key: Option<wire::Uint128>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Option<wire::BatchFile>, ServeError> {
         let after = records::halves(records::wide(key).saturating_sub(1));
         let query = wire::BatchQuery { after, message_id: String::new(), limit: 1 };
@@ -246,7 +247,11 @@ impl Gateway {
 
     /// Returns whether the caller may see a payment file, based on its currency. Data outside the registry,
     /// such as the texts of a standing instruction, is only visible to unscoped callers.
-    async fn is_file_visible(&self, key: Option<wire::Uint128>, call: &Call) -> Result<bool, ServeError> {
+    async fn is_file_visible(
+        &self,
+        key: Option<wire::Uint128>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
         let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(true) };
         Ok(self.registered_file(key, call).await?.is_some_and(|file| scope.allows_file(file.ledger)))
     }
@@ -254,7 +259,7 @@ impl Gateway {
     fn has_role_for(&self, operation: Operation) -> bool {
         let directory = self.context.router.directory();
         let principal = Caller::current().and_then(|caller| caller.principal.clone());
-        directory.access.mode() != Mode::Closed
+        directory.access.mode() != EnforcementMode::Closed
             || directory.access.authorize(principal.as_ref(), operation).is_ok()
     }
 
@@ -275,7 +280,7 @@ impl Gateway {
     async fn list_files(
         &self,
         mut query: wire::BatchQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::BatchList, ServeError> {
         let visibility = self.file_visibility()?;
         // The console's search box sends its text as a message id, and that text may be a customer's name.
@@ -304,7 +309,7 @@ impl Gateway {
     async fn list_standing(
         &self,
         mut query: wire::StandingQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::StandingList, ServeError> {
         let mut visibility = self.file_visibility()?;
         Self::set_audit_subject(|| "standing instructions".to_owned());
@@ -355,7 +360,7 @@ impl Gateway {
     async fn list_batches(
         &self,
         query: wire::BatchQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::BatchList, ServeError> {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
@@ -371,7 +376,11 @@ impl Gateway {
         Ok(wire::BatchList { business_date, ..list })
     }
 
-    async fn moved_by(&self, query: wire::MovedQuery, call: &Call) -> Result<wire::MovedReply, ServeError> {
+    async fn moved_by(
+        &self,
+        query: wire::MovedQuery,
+        call: &CallContext,
+    ) -> Result<wire::MovedReply, ServeError> {
         Self::set_audit_subject(|| format!("loan {}", records::wide(query.loan)));
         let mut found = wire::MovedReply {
             account_id: None,

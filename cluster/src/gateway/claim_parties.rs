@@ -6,7 +6,7 @@
 //! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
 
 use super::receivables::{new_holder, receivable_of};
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use fen_book::agreement::command::AgreementOrder;
@@ -24,12 +24,12 @@ use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The agreements with account holders, by account.
-struct Parties {
+struct ReceivableParties {
     agreements: BTreeMap<AccountId, AgreementsResponse>,
     dormant: BTreeSet<AccountId>,
 }
 
-impl Parties {
+impl ReceivableParties {
     /// Returns the customer's state if it restricts them.
     fn restriction(&self, account: AccountId) -> Option<&str> {
         let customer = self.agreements.get(&account)?.customer.as_ref()?;
@@ -90,7 +90,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<BTreeMap<usize, AgreementStatus>, ServeError> {
         let mut rejections = BTreeMap::new();
         if directory.shards.len() < 2 {
@@ -120,7 +120,7 @@ impl Gateway {
         {
             return Ok(rejections);
         }
-        let parties = self.parties(remote_holders.into_iter().collect(), call).await?;
+        let parties = self.fetch_receivable_parties(remote_holders.into_iter().collect(), call).await?;
         for (index, _debtor, operation) in claims() {
             if let Some(status) = parties.rejection(operation)
                 && !self.is_exempt(operation, status, call).await?
@@ -131,14 +131,21 @@ impl Gateway {
         Ok(rejections)
     }
 
-    async fn parties(&self, accounts: Vec<AccountId>, call: &Call) -> Result<Parties, ServeError> {
+    async fn fetch_receivable_parties(
+        &self,
+        accounts: Vec<AccountId>,
+        call: &CallContext,
+    ) -> Result<ReceivableParties, ServeError> {
         let (agreements, deposits) = (Report::Rules(accounts.clone()), Report::Deposits(accounts));
         let call = call.leaders_only();
-        let (agreements, deposits) =
-            try_join(self.documents(&agreements, &call), self.documents(&deposits, &call)).await?;
+        let (agreements, deposits) = try_join(
+            self.collect_report_documents(&agreements, &call),
+            self.collect_report_documents(&deposits, &call),
+        )
+        .await?;
         let deposits = by_account(deposits, |deposit: &DepositResponse| &deposit.account_id)?;
         let dormant = deposits.into_iter().filter(|(_, deposit)| deposit.dormant_since.is_some());
-        Ok(Parties {
+        Ok(ReceivableParties {
             agreements: by_account(agreements, |agreements: &AgreementsResponse| &agreements.account_id)?,
             dormant: dormant.map(|(account, _)| account).collect(),
         })
@@ -150,9 +157,11 @@ impl Gateway {
         &self,
         operation: &ReceivableOrder,
         status: Status,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let Some(claim) = self.claim(operation.receivable_id, call).await? else { return Ok(false) };
+        let Some(claim) = self.fetch_receivable(operation.receivable_id, call).await? else {
+            return Ok(false);
+        };
         let Some(assignment) = operation.act.assignment() else { return Ok(true) };
         let id = assignment.id.to_string();
         let is_bank_reversal =

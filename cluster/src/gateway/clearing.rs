@@ -8,8 +8,8 @@
 //! If a shard's leader runs an earlier release, the shards are read twice instead. The posted sums of a
 //! clearing account never decrease, so a value that is equal in both reads was constant in between.
 
-use super::clearing_check::{AppliedSteps, Cuts};
-use super::{Call, Gateway};
+use super::clearing_check::{AppliedSteps, CutsByShard};
+use super::{CallContext, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::tally::{SettledSum, shard_pair};
@@ -24,17 +24,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The delay between two attempts.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
+const CLEARING_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Maximum number of rounds to wait for cross-shard traffic to stop.
-const ROUNDS_MAX: u32 = 20;
+const CLEARING_WAIT_ROUNDS_MAX: u32 = 20;
 /// Maximum number of attempts at a consistent cut of all shards while leaders change.
 const CUT_ATTEMPTS_MAX: u32 = 5;
 /// Time limit for a consistent cut, from pausing the shards to resuming them.
 const CUT_TIMEOUT: Duration = Duration::from_secs(4);
 /// Maximum number of one-sided transfers to report.
-const REPORTED_MAX: usize = 5;
+const ONE_SIDED_TRANSFERS_REPORTED_MAX: usize = 5;
 
-type Parts = Vec<(GroupId, wire::ClearingPart)>;
+type ClearingPartsByShard = Vec<(GroupId, wire::ClearingPart)>;
 
 fn not_compared(message: String) -> (u64, Vec<Finding>) {
     (0, vec![Finding::new(FindingCode::NotCompared, message)])
@@ -46,7 +46,7 @@ fn unbalanced_finding(message: String) -> Finding {
 
 impl Gateway {
     /// Returns the number of settled cross-shard transfers and the discrepancies found.
-    pub(super) async fn verify_clearing(&self, call: &Call) -> (u64, Vec<Finding>) {
+    pub(super) async fn verify_clearing(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let sum_failed = |error: &ServeError| {
             not_compared(format!("cross-shard balances could not be summed; run verify again: {error}"))
         };
@@ -64,14 +64,15 @@ impl Gateway {
             match self.consistent_cut(call).await {
                 Ok(cut) => break cut,
                 Err(error)
-                    if attempts >= CUT_ATTEMPTS_MAX || Instant::now() + RETRY_DELAY >= call.deadline =>
+                    if attempts >= CUT_ATTEMPTS_MAX
+                        || Instant::now() + CLEARING_RETRY_DELAY >= call.deadline =>
                 {
                     return sum_failed(&error);
                 }
-                Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
+                Err(_retryable) => tokio::time::sleep(CLEARING_RETRY_DELAY).await,
             }
         };
-        let (count, imbalances) = reconcile(&parts, &applied_steps);
+        let (count, imbalances) = reconcile_clearing_accounts(&parts, &applied_steps);
         let descriptions = self
             .describe_one_sided(&parts, imbalances.iter().map(|(account, _)| *account).collect(), call)
             .await;
@@ -88,11 +89,14 @@ impl Gateway {
 
     /// Takes a consistent cut while cross-shard steps are paused. Returns each shard's part and which of the
     /// pending steps were already applied.
-    async fn consistent_cut(&self, call: &Call) -> Result<(Parts, AppliedSteps), ServeError> {
+    async fn consistent_cut(
+        &self,
+        call: &CallContext,
+    ) -> Result<(ClearingPartsByShard, AppliedSteps), ServeError> {
         let cut_id = crate::node::identity::random_id();
         let cut_deadline = call.deadline.min(Instant::now() + CUT_TIMEOUT);
         let cut_call =
-            Call::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
+            CallContext::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
         let result = async {
             self.step_all_shards(cut_id, PictureMove::StandStill, cut_deadline).await?;
             let parts = self.clearing_parts(&cut_call).await?;
@@ -100,7 +104,7 @@ impl Gateway {
                 (*group, part.cut.clone().unwrap_or_default())
             };
             let applied_steps =
-                self.applied_steps(&parts.iter().map(cut).collect::<Cuts>(), &cut_call).await?;
+                self.applied_steps(&parts.iter().map(cut).collect::<CutsByShard>(), &cut_call).await?;
             Ok::<_, ServeError>((parts, applied_steps))
         };
         let result = result.await;
@@ -109,7 +113,7 @@ impl Gateway {
         Ok(result)
     }
 
-    async fn verify_when_idle(&self, call: &Call) -> (u64, Vec<Finding>) {
+    async fn verify_when_idle(&self, call: &CallContext) -> (u64, Vec<Finding>) {
         let mut previous = None;
         for round in 1.. {
             let mut current = match self.clearing_parts(call).await {
@@ -124,21 +128,21 @@ impl Gateway {
             }
             let is_idle = current.iter().all(|(_, part)| part.under_way == 0);
             if is_idle && previous.as_ref() == Some(&current) {
-                let (count, imbalances) = reconcile(&current, &AppliedSteps::new());
+                let (count, imbalances) = reconcile_clearing_accounts(&current, &AppliedSteps::new());
                 return (count, imbalances.into_iter().map(|(_, error)| unbalanced_finding(error)).collect());
             }
             previous = Some(current);
-            if round >= ROUNDS_MAX || Instant::now() + RETRY_DELAY >= call.deadline {
+            if round >= CLEARING_WAIT_ROUNDS_MAX || Instant::now() + CLEARING_RETRY_DELAY >= call.deadline {
                 break;
             }
-            tokio::time::sleep(RETRY_DELAY).await;
+            tokio::time::sleep(CLEARING_RETRY_DELAY).await;
         }
         let message = "cross-shard balances could not be compared because transfers were always in flight: retry \
              when the payment rate is lower";
         not_compared(message.to_owned())
     }
 
-    async fn clearing_parts(&self, call: &Call) -> Result<Parts, ServeError> {
+    async fn clearing_parts(&self, call: &CallContext) -> Result<ClearingPartsByShard, ServeError> {
         let responses = self.query_all(&ShardQuery::Clearing, call).await?;
         let part = |(group, response): (GroupId, bytes::Bytes)| {
             Ok((group, peer_request::decode_message(response).map_err(ServeError::Unavailable)?))
@@ -148,7 +152,12 @@ impl Gateway {
 
     /// Describes transfers of the given clearing accounts that exist on only one side, based on the most
     /// recent records.
-    async fn describe_one_sided(&self, parts: &Parts, accounts: BTreeSet<u128>, call: &Call) -> Vec<String> {
+    async fn describe_one_sided(
+        &self,
+        parts: &ClearingPartsByShard,
+        accounts: BTreeSet<u128>,
+        call: &CallContext,
+    ) -> Vec<String> {
         let mut descriptions = Vec::new();
         for account in accounts {
             let filter = wire::AccountFilter {
@@ -187,7 +196,7 @@ impl Gateway {
                     .map(|candidate| candidate.message),
             );
         }
-        descriptions.truncate(REPORTED_MAX);
+        descriptions.truncate(ONE_SIDED_TRANSFERS_REPORTED_MAX);
         descriptions
     }
 }
@@ -212,7 +221,11 @@ impl OneSidedTransfer {
 }
 
 /// Returns the transfers of a clearing account that were debited but never credited, or vice versa.
-fn find_one_sided(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Vec<OneSidedTransfer> {
+fn find_one_sided(
+    account: u128,
+    pages: &[wire::Transfers],
+    parts: &ClearingPartsByShard,
+) -> Vec<OneSidedTransfer> {
     let (source, target) = shard_pair(account);
     let (mut sent, mut arrived) = (BTreeMap::new(), BTreeMap::new());
     let mut oldest = 0;
@@ -275,15 +288,18 @@ fn format_time(timestamp: u64) -> String {
 /// Reconciles the two sides of every clearing account. `applied_steps` holds the steps that were applied on
 /// one side but not yet acknowledged to the other. Returns the number of settled transfers and the
 /// discrepancies per account.
-fn reconcile(parts: &Parts, applied_steps: &AppliedSteps) -> (u64, Vec<(u128, String)>) {
+fn reconcile_clearing_accounts(
+    parts: &ClearingPartsByShard,
+    applied_steps: &AppliedSteps,
+) -> (u64, Vec<(u128, String)>) {
     #[derive(Default)]
-    struct Sides {
+    struct ClearingAccountSides {
         debits: u128,
         credits: u128,
         sent: SettledSum,
         arrived: SettledSum,
     }
-    let mut accounts: BTreeMap<u128, Sides> = BTreeMap::new();
+    let mut accounts: BTreeMap<u128, ClearingAccountSides> = BTreeMap::new();
     for part in parts.iter().flat_map(|(_, part)| &part.accounts) {
         let Some(account) = &part.account else { continue };
         let sides = accounts.entry(records::wide(account.id)).or_default();
@@ -309,7 +325,7 @@ fn reconcile(parts: &Parts, applied_steps: &AppliedSteps) -> (u64, Vec<(u128, St
         }
     }
     let (mut count, mut errors) = (0, Vec::new());
-    for (id, Sides { debits, credits, sent, arrived }) in &accounts {
+    for (id, ClearingAccountSides { debits, credits, sent, arrived }) in &accounts {
         let (source, target) = shard_pair(*id);
         let name = format!(
             "{} from shard {source} to shard {target}",
@@ -363,7 +379,10 @@ mod tests {
             ..wire::ClearingPart::default()
         };
         let check = |source, target| {
-            reconcile(&vec![(GroupId(1), source), (GroupId(2), target)], &AppliedSteps::new())
+            reconcile_clearing_accounts(
+                &vec![(GroupId(1), source), (GroupId(2), target)],
+                &AppliedSteps::new(),
+            )
         };
         let (none, sent) = ((0, 0), part(0, 9, (2, 7), (0, 0)));
         assert_eq!(check(sent.clone(), part(9, 0, none, (2, 7))), (2, Vec::new()));
@@ -375,7 +394,7 @@ mod tests {
             (GroupId(2), part(4, 0, none, (1, 3))),
             (GroupId(3), part(5, 0, none, (1, 4))),
         ];
-        let settled = reconcile(&parts, &AppliedSteps::new());
+        let settled = reconcile_clearing_accounts(&parts, &AppliedSteps::new());
         assert_eq!(settled, (2, Vec::new()), "the payee may have moved to another shard");
     }
 
@@ -408,7 +427,7 @@ mod tests {
                 transfer(leg(7), 0, (account, 1124), TransferFlags::NONE),
             ],
         };
-        let found = find_one_sided(account, &[source, target], &Parts::new());
+        let found = find_one_sided(account, &[source, target], &ClearingPartsByShard::new());
         let message = "shard 1 has credited 77 to account 1124 at 2025-12-20T07:53:46Z, and shard 2 has no debit for it";
         assert_eq!(found.iter().map(|candidate| &*candidate.message).collect::<Vec<_>>(), [message]);
         let debit = transfer(leg(7), 0, (1122, account), TransferFlags::TO_OTHER_SHARD).transfer.unwrap();

@@ -5,7 +5,7 @@
 //! sources and targets have posted the same amounts, except for steps that one side has applied and the other
 //! has not yet learned of. Those are looked up on the other side, as of that side's cut.
 
-use super::{Call, Gateway};
+use super::{CallContext, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::tally::shard_pair;
@@ -17,22 +17,22 @@ use std::collections::BTreeMap;
 
 /// The clearing accounts whose sides disagree, with the amount sent by one and the amount received by the
 /// other.
-pub(super) type Imbalances = BTreeMap<u128, (u128, u128)>;
+pub(super) type ClearingImbalances = BTreeMap<u128, (u128, u128)>;
 
 /// The records that applied steps on the other side, with their amounts.
 pub(super) type AppliedSteps = BTreeMap<u128, u128>;
 
 /// Each shard's cut, by group id.
-pub(super) type Cuts = Vec<(GroupId, wire::PictureCut)>;
+pub(super) type CutsByShard = Vec<(GroupId, wire::PictureCut)>;
 
 impl Gateway {
     /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
     /// does not report cuts.
     pub(super) async fn compare_cuts(
         &self,
-        cuts: &Cuts,
-        call: &Call,
-    ) -> Result<Option<Imbalances>, ServeError> {
+        cuts: &CutsByShard,
+        call: &CallContext,
+    ) -> Result<Option<ClearingImbalances>, ServeError> {
         if cuts.iter().any(|(_, cut)| cut.clock == 0) {
             return Ok(None);
         }
@@ -40,7 +40,11 @@ impl Gateway {
     }
 
     /// Returns the steps that were applied but not yet acknowledged to the requesting side.
-    pub(super) async fn applied_steps(&self, cuts: &Cuts, call: &Call) -> Result<AppliedSteps, ServeError> {
+    pub(super) async fn applied_steps(
+        &self,
+        cuts: &CutsByShard,
+        call: &CallContext,
+    ) -> Result<AppliedSteps, ServeError> {
         let steps = || cuts.iter().flat_map(|(_, cut)| &cut.steps);
         let record_ids: Vec<wire::Uint128> = steps().filter_map(|step| step.record).collect();
         let mut applied_steps = AppliedSteps::new();
@@ -64,8 +68,8 @@ impl Gateway {
     }
 }
 
-fn find_imbalances(cuts: &Cuts, applied: &AppliedSteps) -> Imbalances {
-    let mut sides = Imbalances::new();
+fn find_imbalances(cuts: &CutsByShard, applied: &AppliedSteps) -> ClearingImbalances {
+    let mut sides = ClearingImbalances::new();
     let mut add = |account, sent: u128, arrived: u128| {
         let sum = sides.entry(records::wide(account)).or_default();
         *sum = (sum.0.wrapping_add(sent), sum.1.wrapping_add(arrived));
@@ -88,7 +92,7 @@ fn find_imbalances(cuts: &Cuts, applied: &AppliedSteps) -> Imbalances {
 }
 
 /// Formats the imbalances as human-readable messages.
-pub(super) fn describe_imbalances(imbalances: &Imbalances) -> Vec<String> {
+pub(super) fn describe_imbalances(imbalances: &ClearingImbalances) -> Vec<String> {
     let describe = |(account, (sent, arrived)): (&u128, &(u128, u128))| {
         let (source, target) = shard_pair(*account);
         format!(

@@ -5,13 +5,13 @@
 //! the same way. Each browser request gets its own connection, which carries the peer's identity as a network
 //! connection does.
 
-use super::admission::{Peer, PresentedCredential, authenticate};
+use super::admission::{ClientPeer, PresentedCredential, authenticate};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use axum::Router;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
 use fen_access::token::TokenError;
-use fen_access::{Mode, Principal};
+use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::report::{ClusterReport, NodeReport};
 use fen_api::{Client, ClientOptions, Network, wire};
@@ -34,9 +34,9 @@ use tonic::codegen::Service as _;
 use tonic::transport::{Channel, Endpoint};
 
 /// The buffer size of an in-memory connection.
-const PIPE_BYTES: usize = 256 << 10;
+const IN_MEMORY_PIPE_BYTES: usize = 256 << 10;
 /// The HTTP/2 window, the same as on the network, so that a statement page arrives without stalling.
-const WINDOW_BYTES: u32 = 4 << 20;
+const HTTP2_WINDOW_BYTES: u32 = 4 << 20;
 /// Timeout for the requests of a page.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a cluster report is cached, because many users may be watching.
@@ -57,7 +57,7 @@ pub(crate) enum ListenerKind {
 }
 
 /// The console's host on a node. See the module documentation.
-pub(crate) struct NodeHost {
+pub(crate) struct NodeConsoleHost {
     context: Arc<NodeContext>,
     /// The client-facing services, including authorisation.
     services: Router,
@@ -65,7 +65,7 @@ pub(crate) struct NodeHost {
     cached_report: Mutex<Option<(Instant, ClusterReport)>>,
 }
 
-impl NodeHost {
+impl NodeConsoleHost {
     pub(crate) fn new(context: Arc<NodeContext>, services: Router, listener_kind: ListenerKind) -> Self {
         Self { context, services, listener_kind, cached_report: Mutex::default() }
     }
@@ -75,8 +75,8 @@ impl NodeHost {
         &self,
         connection: &Extensions,
         proof: Credential<'_>,
-    ) -> Result<(Peer, HeaderMap), String> {
-        let peer = connection.get::<Peer>();
+    ) -> Result<(ClientPeer, HeaderMap), String> {
+        let peer = connection.get::<ClientPeer>();
         let from = peer.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |peer| peer.from);
         let mut headers = HeaderMap::new();
         let credential = match (proof, self.listener_kind) {
@@ -95,20 +95,20 @@ impl NodeHost {
                 PresentedCredential::Link(principal, certificate.map(CertificateId::from_text))
             }
         };
-        Ok((Peer { from, credential }, headers))
+        Ok((ClientPeer { from, credential }, headers))
     }
 
     /// Creates a client of the services that acts as the given user.
-    fn client(&self, peer: Peer, headers: HeaderMap) -> Client {
+    fn client(&self, peer: ClientPeer, headers: HeaderMap) -> Client {
         let services = self.services.clone();
         let connect = tower::service_fn(move |_address: Uri| {
-            let (client, server) = tokio::io::duplex(PIPE_BYTES);
+            let (client, server) = tokio::io::duplex(IN_MEMORY_PIPE_BYTES);
             tokio::spawn(serve(server, services.clone(), peer.clone(), headers.clone()));
             async move { Ok::<_, Infallible>(TokioIo::new(client)) }
         });
         let endpoint = Endpoint::from_static("http://console")
-            .initial_stream_window_size(WINDOW_BYTES)
-            .initial_connection_window_size(WINDOW_BYTES);
+            .initial_stream_window_size(HTTP2_WINDOW_BYTES)
+            .initial_connection_window_size(HTTP2_WINDOW_BYTES);
         let channel: Channel = endpoint.connect_with_connector_lazy(connect);
         Client::over(
             channel,
@@ -127,7 +127,7 @@ impl NodeHost {
             if !is_bootstrapped {
                 return Vec::new();
             }
-            let plan = tokio::time::timeout_at(deadline, self.context.plan(deadline)).await;
+            let plan = tokio::time::timeout_at(deadline, self.context.remaining_plan_steps(deadline)).await;
             plan.ok().and_then(Result::ok).map(|plan| plan.steps).unwrap_or_default()
         };
         let (results, plan, releases) = tokio::join!(join_all(requests), plan, self.context.releases());
@@ -156,7 +156,7 @@ fn status_from_report(
 }
 
 /// Serves one in-memory connection until its client disconnects.
-async fn serve(stream: DuplexStream, services: Router, peer: Peer, headers: HeaderMap) {
+async fn serve(stream: DuplexStream, services: Router, peer: ClientPeer, headers: HeaderMap) {
     let calls = service_fn(move |mut request: hyper::Request<Incoming>| {
         let mut services = services.clone();
         request.extensions_mut().insert(peer.clone());
@@ -164,14 +164,14 @@ async fn serve(stream: DuplexStream, services: Router, peer: Peer, headers: Head
         async move { services.call(request).await }
     });
     let serving = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
-        .initial_stream_window_size(WINDOW_BYTES)
-        .initial_connection_window_size(WINDOW_BYTES)
+        .initial_stream_window_size(HTTP2_WINDOW_BYTES)
+        .initial_connection_window_size(HTTP2_WINDOW_BYTES)
         .serve_connection(TokioIo::new(stream), calls);
     // The connection closes once the page is rendered, cleanly or not.
     let _result = serving.await;
 }
 
-impl Host for NodeHost {
+impl Host for NodeConsoleHost {
     fn authenticate(&self, connection: &Extensions, proof: Credential<'_>) -> Result<User, String> {
         let (peer, headers) = self.credentials_for(connection, proof)?;
         let caller =
@@ -179,9 +179,9 @@ impl Host for NodeHost {
         let directory = self.context.router.directory();
         let permissions = match (directory.access.mode(), &caller.principal) {
             // Watched mode does not block any action, so the console offers all of them.
-            (Mode::Open | Mode::Watched, _) => all_permissions(),
-            (Mode::Closed, Some(principal)) => directory.access.permissions(principal),
-            (Mode::Closed, None) => {
+            (EnforcementMode::Open | EnforcementMode::Watched, _) => all_permissions(),
+            (EnforcementMode::Closed, Some(principal)) => directory.access.permissions(principal),
+            (EnforcementMode::Closed, None) => {
                 return Err(
                     "not authenticated: use a certificate from `fen access issue`, a token or a login link"
                         .to_owned(),
@@ -214,7 +214,7 @@ impl Host for NodeHost {
 
     fn refresh_keys<'a>(&'a self, token: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let verified = self.context.access.issuer().map(|issuer| issuer.principal(token));
+            let verified = self.context.access.issuer().map(|issuer| issuer.authenticate(token));
             if verified == Some(Err(TokenError::UnknownKey)) {
                 self.context.access.refresh_keys().await;
             }

@@ -1,9 +1,9 @@
 //! Presents cross-shard transfers as clients see them: from payer to payee. A payment's record is sufficient
 //! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
-use super::transfer_search::{Matches, search_transfers};
+use super::transfer_search::{TransferMatchesByShard, search_transfers};
 use crate::error::ServeError;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
@@ -32,20 +32,23 @@ fn malformed_response() -> ServeError {
 
 /// Looks up records by id on all shards and returns them as stored.
 async fn lookup_records(
-    router: &Router,
+    router: &ShardRouter,
     ids: &[TransferId],
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
     // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
     let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
     let found = search_transfers(router, ids, is_payers, LOOKUP_GRACE, deadline).await?;
-    Ok(found.into_iter().map(|matches: Matches| matches.into_values().find(is_payers)).collect())
+    Ok(found
+        .into_iter()
+        .map(|matches: TransferMatchesByShard| matches.into_values().find(is_payers))
+        .collect())
 }
 
 /// Looks up transfers by id. A cross-shard transfer is returned, from payer to payee, once the payee has
 /// received it. Rejected and undecided ones are not returned.
 pub(super) async fn lookup_transfers(
-    router: &Router,
+    router: &ShardRouter,
     ids: &[TransferId],
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
@@ -89,19 +92,19 @@ fn merge_with_leg(record: &Transfer, leg: &Transfer) -> Transfer {
 
 /// Submits a batch of `out` to its source shard and returns the results in the client format.
 pub(super) async fn submit_cross_shard(
-    router: &Router,
+    router: &ShardRouter,
     source: GroupId,
     batch: Bytes,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
     let response_bytes =
         router.request(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
-    let mut results = steps::results(&response_bytes).ok_or_else(malformed_response)?;
+    let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
     if results.iter().all(|(_, finality)| *finality == Disposition::Final) {
         // The response is already in the client format.
         return Ok(response_bytes);
     }
-    let mut events = steps::copy::<Transfer>(&batch).ok_or_else(malformed_response)?;
+    let mut events = steps::copy_unaligned_records::<Transfer>(&batch).ok_or_else(malformed_response)?;
     let needing_code =
         results.iter().enumerate().filter(|(_, (_, finality))| *finality == Disposition::NeedsCode);
     let needing_code: Vec<usize> = needing_code.map(|(index, _)| index).collect();
@@ -115,16 +118,18 @@ pub(super) async fn submit_cross_shard(
         let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
         let response_bytes =
             router.request(source, &PeerRequest::CrossShard(resubmitted), deadline).await?.bytes;
-        for (index, result) in
-            needing_code.into_iter().zip(steps::results(&response_bytes).ok_or_else(malformed_response)?)
+        for (index, result) in needing_code
+            .into_iter()
+            .zip(steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?)
         {
             results[index] = result;
         }
     }
     let duplicates = results.iter().zip(&events).filter(|((_, finality), _)| *finality == Disposition::Known);
     let requested = duplicates.filter_map(|(_, event)| steps::unmark_cross_shard(event));
-    let requested: Vec<(Transfer, u32)> =
-        requested.map(|(requested, target)| (steps::plain(&requested), target)).collect();
+    let requested: Vec<(Transfer, u32)> = requested
+        .map(|(requested, target)| (steps::without_ledger_initiated_flag(&requested), target))
+        .collect();
     let mut duplicate_results = results_of_duplicates(router, &requested, deadline).await?.into_iter();
     let mut packed = BytesMut::with_capacity(response_bytes.len());
     for (result, finality) in results {
@@ -141,7 +146,7 @@ pub(super) async fn submit_cross_shard(
 /// Fetches each account's code from the shard that serves it. A missing account yields zero, which is never a
 /// valid code.
 async fn account_codes(
-    router: &Router,
+    router: &ShardRouter,
     accounts: &[AccountId],
     deadline: Instant,
 ) -> Result<Vec<Code>, ServeError> {
@@ -172,7 +177,7 @@ async fn account_codes(
 
 /// Returns the results of transfers that were decided earlier, based on the legs on the target shard.
 pub(super) async fn results_of_duplicates(
-    router: &Router,
+    router: &ShardRouter,
     requested: &[(Transfer, u32)],
     deadline: Instant,
 ) -> Result<Vec<PackedResult>, ServeError> {
@@ -192,7 +197,7 @@ pub(super) async fn results_of_duplicates(
 }
 
 async fn rejection_result(
-    router: &Router,
+    router: &ShardRouter,
     transfer: &Transfer,
     target: u32,
     deadline: Instant,
@@ -200,7 +205,8 @@ async fn rejection_result(
     let ids = wire::Ids { ids: vec![records::halves(transfer.id.get()).unwrap_or_default()] };
     let response =
         router.request(GroupId(target), &PeerRequest::Read(ShardQuery::Verdicts(ids)), deadline).await?;
-    let verdicts = steps::copy::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
+    let verdicts =
+        steps::copy_unaligned_records::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
     let verdict = verdicts.first().ok_or_else(malformed_response)?;
     // The transfer never reached this target: the first attempt named a customer of another shard, which
     // rejected it.

@@ -4,7 +4,7 @@
 //! **Limit.** A share that the customer acquires between the query and the command is not seen. Its payment
 //! on the due date is then rejected by the closed account, so the debtor still owes it.
 
-use super::{Call, Gateway};
+use super::{CallContext, Gateway};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use fen_book::AccountId;
@@ -26,7 +26,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         orders: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<usize>, ServeError> {
         let mut indices = Vec::new();
         if directory.shards.len() < 2 {
@@ -35,8 +35,9 @@ impl Gateway {
         for (index, account) in
             orders.iter().enumerate().filter_map(|(index, order)| Some((index, closed_account(order)?)))
         {
-            let receivables =
-                self.documents(&Report::AccountReceivables(account), &call.leaders_only()).await?;
+            let receivables = self
+                .collect_report_documents(&Report::AccountReceivables(account), &call.leaders_only())
+                .await?;
             let name = account.to_string();
             let is_holder = |json: &String| {
                 let receivable = serde_json::from_str::<ReceivableResponse>(json);

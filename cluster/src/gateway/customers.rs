@@ -5,14 +5,14 @@
 
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
-use super::{Call, Gateway};
-use crate::command_subjects::records;
+use super::{CallContext, Gateway};
+use crate::command_subjects::iter_packed_records;
 use crate::directory::command_content::CommandContent;
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::kind;
 use fen_access::request::AccessReply;
-use fen_access::{Operation, Rejection};
+use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
 use fen_book::{Account, AccountOpening};
 use fen_customers::{ClusterRequest, CustomerReply, CustomerRequest};
@@ -23,23 +23,25 @@ use serde_json::{Value, json};
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 /// Maximum number of a customer's accounts to scan for one that the caller may see.
-const ACCOUNTS_MAX: u32 = 100;
+const CUSTOMER_ACCOUNTS_SCANNED_MAX: u32 = 100;
 /// Number of customers to look up at once when accounts are opened.
 const LOOKUP_CUSTOMERS_MAX: usize = 256;
 
 /// Returns the customers for whom a command opens accounts.
 fn customers_of_new_accounts(content: &CommandContent<'_>) -> BTreeSet<u64> {
     if let CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) = content {
-        records::<Account>(bytes).filter_map(|account| customer_of(account.id)).collect()
+        iter_packed_records::<Account>(bytes).filter_map(|account| customer_of(account.id)).collect()
     } else if let CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) = content {
-        records::<AccountOpening>(bytes).filter_map(|opening| customer_of(opening.account.id)).collect()
+        iter_packed_records::<AccountOpening>(bytes)
+            .filter_map(|opening| customer_of(opening.account.id))
+            .collect()
     } else {
         BTreeSet::new()
     }
 }
 
 /// Describes the subject of a request, without any personal names.
-fn subject(request: &CustomerRequest) -> String {
+fn describe_request_subject(request: &CustomerRequest) -> String {
     let describe_customers = |customers: &[u64]| describe_ids("customer", customers);
     match request {
         CustomerRequest::Names(customers) => describe_customers(customers),
@@ -59,7 +61,11 @@ fn subject(request: &CustomerRequest) -> String {
 
 impl Gateway {
     /// Queries or changes the customer file, using the JSON format of `fen-customers`.
-    pub(super) async fn customers(&self, json: Value, call: &Call) -> Result<AccessReply, ServeError> {
+    pub(super) async fn execute_customer_json_request(
+        &self,
+        json: Value,
+        call: &CallContext,
+    ) -> Result<AccessReply, ServeError> {
         if let Ok(request) = ClusterRequest::deserialize(&json) {
             return self.search_or_export(request, call).await.map(AccessReply::Customers);
         }
@@ -79,7 +85,7 @@ impl Gateway {
             CustomerRequest::Copy(_) => Operation::BackUp,
         };
         self.authorize_current(operation)?;
-        Self::set_audit_subject(|| subject(&request));
+        Self::set_audit_subject(|| describe_request_subject(&request));
         let reply = match &request {
             CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
                 self.change_customers(operation, request, call).await?
@@ -99,12 +105,16 @@ impl Gateway {
         Ok(AccessReply::Customers(reply))
     }
 
-    async fn search_or_export(&self, request: ClusterRequest, call: &Call) -> Result<Value, ServeError> {
+    async fn search_or_export(
+        &self,
+        request: ClusterRequest,
+        call: &CallContext,
+    ) -> Result<Value, ServeError> {
         match request {
             ClusterRequest::Search { text, limit } => {
                 self.authorize_current(Operation::ReadNames)?;
                 let request = CustomerRequest::Find { text: text.clone(), limit };
-                Self::set_audit_subject(|| subject(&request));
+                Self::set_audit_subject(|| describe_request_subject(&request));
                 let mut results = self.context.search_customers(text, limit, call.deadline).await?;
                 let unfiltered = CustomerReply::Found(std::mem::take(&mut results.found));
                 if let CustomerReply::Found(visible) = self.filter_visible(&request, unfiltered, call).await?
@@ -115,7 +125,7 @@ impl Gateway {
             }
             ClusterRequest::Export(cursor) => {
                 self.authorize_current(Operation::BackUp)?;
-                Self::set_audit_subject(|| subject(&CustomerRequest::Copy(cursor)));
+                Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::Copy(cursor)));
                 let page = self.context.export_customers(cursor, call.deadline).await?;
                 Ok(json!(page))
             }
@@ -126,7 +136,7 @@ impl Gateway {
         &self,
         operation: Operation,
         request: CustomerRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
         if let Some(scope) = self.read_scope(operation) {
             let customer_ids: Vec<u64> = match &request {
@@ -166,8 +176,8 @@ impl Gateway {
     pub(super) async fn check_revealed_customers(
         &self,
         content: &CommandContent<'_>,
-        call: &Call,
-    ) -> Result<Option<Rejection>, ServeError> {
+        call: &CallContext,
+    ) -> Result<Option<AccessDenial>, ServeError> {
         let scope = self.read_scope(Operation::ReadNames).filter(ReadingScope::is_limited_by_ledger);
         let Some(scope) = scope else { return Ok(None) };
         let customers: Vec<u64> = customers_of_new_accounts(content).into_iter().collect();
@@ -184,7 +194,10 @@ impl Gateway {
             if let Some(hidden) = named.iter().find(|customer| visibility.get(*customer) == Some(&false)) {
                 let reason =
                     format!("customer {hidden} has accounts only in ledgers that the role does not cover");
-                return Ok(Some(Rejection::NeedsApproval { operation: Operation::CreateAccounts, reason }));
+                return Ok(Some(AccessDenial::NeedsApproval {
+                    operation: Operation::CreateAccounts,
+                    reason,
+                }));
             }
         }
         Ok(None)
@@ -195,7 +208,7 @@ impl Gateway {
         &self,
         request: &CustomerRequest,
         reply: CustomerReply,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
         if self.read_scope(Operation::ReadNames).is_none() {
             return Ok(reply);
@@ -224,7 +237,11 @@ impl Gateway {
     }
 
     /// Returns those of `customers` who have an account that the caller may see.
-    async fn visible_customers(&self, customers: &[u64], call: &Call) -> Result<HashSet<u64>, ServeError> {
+    async fn visible_customers(
+        &self,
+        customers: &[u64],
+        call: &CallContext,
+    ) -> Result<HashSet<u64>, ServeError> {
         let Some(scope) = &self.read_scope(Operation::ReadAccounts) else {
             return Ok(customers.iter().copied().collect());
         };
@@ -238,11 +255,14 @@ impl Gateway {
         &self,
         customers: &[u64],
         scope: &ReadingScope,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<HashMap<u64, bool>, ServeError> {
         let lookups = customers.iter().map(|customer| async move {
-            let search =
-                wire::AccountSearch { customer: Some(*customer), limit: ACCOUNTS_MAX, ..Default::default() };
+            let search = wire::AccountSearch {
+                customer: Some(*customer),
+                limit: CUSTOMER_ACCOUNTS_SCANNED_MAX,
+                ..Default::default()
+            };
             let (query, mut found) = (ShardQuery::SearchAccounts(search), None);
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {

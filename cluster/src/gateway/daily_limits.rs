@@ -9,7 +9,7 @@
 //! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
 use super::event_outcomes::{EventOutcome, EventOutcomes};
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::command_subjects::{self, MovedAmount, OrderDetails, ReservationDetails};
 use crate::directory::command_content::{CommandContent, GatewayFacts};
 use crate::directory::{Directory, batch_split};
@@ -19,10 +19,10 @@ use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::{Caller, DailyAllowance};
 use crate::shard::cross_shard_transfer::steps::kind;
 use bytes::Bytes;
-use fen_access::allowed_sums::{self, SumCommand, SumOutcome, SumReply};
+use fen_access::allowed_sums::{self, DailyLimitCommand, DailyLimitOutcome, DailyLimitResponse};
 use fen_access::check::{ApprovalRole, EffectivePermissions};
-use fen_access::day_sums::{DaySum, SumKind};
-use fen_access::{Principal, Rejection};
+use fen_access::day_sums::{DailyTotal, DailyTotalKind};
+use fen_access::{AccessDenial, Principal};
 use fen_api::{records, wire};
 use fen_book::command::kind as book;
 use fen_book::loan::command::LoanCommand;
@@ -33,7 +33,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::timeout_at;
 
-fn sum_events<'a>(events: impl Iterator<Item = &'a DaySum>) -> Vec<DaySum> {
+fn sum_events<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<DailyTotal> {
     let mut sums = Vec::new();
     events.for_each(|event| event.add_to(&mut sums));
     sums
@@ -41,9 +41,9 @@ fn sum_events<'a>(events: impl Iterator<Item = &'a DaySum>) -> Vec<DaySum> {
 
 /// Keeps the amounts that a retried command posts reserved, whatever its outcome, because it is no longer
 /// known how much of them came from the user's own reservations.
-fn keep_posted(events: &mut [Vec<DaySum>], moved: &[Vec<MovedAmount>]) {
+fn keep_posted_amounts_reserved(events: &mut [Vec<DailyTotal>], moved: &[Vec<MovedAmount>]) {
     for (event, moved) in events.iter_mut().zip(moved) {
-        if moved.iter().any(|(_, kind, _)| *kind == SumKind::Posted) {
+        if moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::Posted) {
             event.clear();
         }
     }
@@ -57,12 +57,16 @@ impl Gateway {
         directory: &Directory,
         content: &CommandContent<'_>,
         (principal, approval): (&Principal, ApprovalRole),
-        call: &Call,
-    ) -> Result<(Result<(), Rejection>, Option<DailyAllowance>), ServeError> {
+        call: &CallContext,
+    ) -> Result<(Result<(), AccessDenial>, Option<DailyAllowance>), ServeError> {
         let mut facts = GatewayFacts::of(directory);
         let has_daily_limits = Behaviour::new(directory.behaviour).enforces_daily_limits();
         let has_limit = has_daily_limits
-            && directory.access.holders().get(principal).is_some_and(EffectivePermissions::has_daily_limit);
+            && directory
+                .access
+                .permission_table()
+                .get(principal)
+                .is_some_and(EffectivePermissions::has_daily_limit);
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
@@ -78,7 +82,7 @@ impl Gateway {
         let Some(totals_shard) = totals_shard else {
             return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
         };
-        let moved = content.moved(&facts);
+        let moved = content.moved_amounts(&facts);
         if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
             return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
         }
@@ -102,20 +106,20 @@ impl Gateway {
                 is_fresh = true;
                 continue;
             }
-            let mut events = allowed_sums::added(&cached_totals, &moved);
-            let reserve_command = SumCommand::Allow {
+            let mut events = allowed_sums::daily_increments_by_event(&cached_totals, &moved);
+            let reserve_command = DailyLimitCommand::Allow {
                 person: user.clone(),
                 command: command.clone(),
                 known: cached_totals.clone(),
                 amounts: sum_events(events.iter().flatten()),
             };
-            let SumReply { outcome, sums } =
+            let DailyLimitResponse { outcome, sums } =
                 self.submit_sum_command(totals_shard, &reserve_command, call).await?;
             *cached_totals = sums;
-            if outcome != SumOutcome::Changed {
-                let is_repeated = outcome == SumOutcome::Before;
+            if outcome != DailyLimitOutcome::Changed {
+                let is_repeated = outcome == DailyLimitOutcome::Before;
                 if is_repeated {
-                    keep_posted(&mut events, &moved);
+                    keep_posted_amounts_reserved(&mut events, &moved);
                 }
                 return Ok((
                     Ok(()),
@@ -137,7 +141,7 @@ impl Gateway {
     pub(super) async fn settle_allowance<T: EventOutcomes>(
         &self,
         result: &Result<T, ServeError>,
-        call: &Call,
+        call: &CallContext,
     ) {
         let Some(caller) = Caller::current() else { return };
         let Some(allowed) = caller.take_allowance() else { return };
@@ -160,7 +164,7 @@ impl Gateway {
 
     /// Releases the amounts reserved for a command that failed as a whole, unless a shard or an earlier
     /// attempt may have executed a part of it.
-    pub(super) async fn release_allowance(&self, allowed: Option<DailyAllowance>, call: &Call) {
+    pub(super) async fn release_allowance(&self, allowed: Option<DailyAllowance>, call: &CallContext) {
         if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.is_executed) {
             self.adjust_allowance(allowed, &[], false, call).await;
         }
@@ -171,7 +175,7 @@ impl Gateway {
         allowed: DailyAllowance,
         outcomes: &[EventOutcome],
         counts_existing: bool,
-        call: &Call,
+        call: &CallContext,
     ) {
         let DailyAllowance { person, command, events, is_retry, .. } = allowed;
         let (mut unused, mut created) = (Vec::new(), Vec::new());
@@ -199,25 +203,25 @@ impl Gateway {
     async fn return_amounts(
         &self,
         (person, command): (Principal, String),
-        unused: Vec<DaySum>,
-        created: Vec<DaySum>,
-        call: &Call,
+        unused: Vec<DailyTotal>,
+        created: Vec<DailyTotal>,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let first = self.context.router.directory().shards.first().map(|shard| GroupId(shard.group));
         let Some(totals_shard) = first else { return Ok(()) };
         let release =
-            SumCommand::Return { person: person.clone(), command: command.clone(), amounts: unused };
+            DailyLimitCommand::Return { person: person.clone(), command: command.clone(), amounts: unused };
         let mut reply = self.submit_sum_command(totals_shard, &release, call).await?;
-        let mut must_charge = reply.outcome == SumOutcome::Before && !created.is_empty();
+        let mut must_charge = reply.outcome == DailyLimitOutcome::Before && !created.is_empty();
         while must_charge {
-            let charge = SumCommand::Allow {
+            let charge = DailyLimitCommand::Allow {
                 person: person.clone(),
                 command: format!("{command}/retry"),
                 known: reply.sums,
                 amounts: created.clone(),
             };
             reply = self.submit_sum_command(totals_shard, &charge, call).await?;
-            must_charge = reply.outcome == SumOutcome::Changed;
+            must_charge = reply.outcome == DailyLimitOutcome::Changed;
         }
         Ok(())
     }
@@ -225,11 +229,11 @@ impl Gateway {
     async fn submit_sum_command(
         &self,
         totals_shard: GroupId,
-        command: &SumCommand,
-        call: &Call,
-    ) -> Result<SumReply, ServeError> {
+        command: &DailyLimitCommand,
+        call: &CallContext,
+    ) -> Result<DailyLimitResponse, ServeError> {
         let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
-        let request = PeerRequest::Submit(PackedCommand { kind: kind::DAY_SUM, body });
+        let request = PeerRequest::Submit(PackedCommand { kind: kind::DAILY_ALLOWANCE, body });
         // The totals are updated as the cluster itself, which needs no role.
         let submission = self.context.router.request(totals_shard, &request, call.deadline);
         let response = Arc::new(Caller::cluster()).scope(submission).await?;
@@ -240,8 +244,8 @@ impl Gateway {
         &self,
         totals_shard: GroupId,
         user: &Principal,
-        call: &Call,
-    ) -> Result<Vec<DaySum>, ServeError> {
+        call: &CallContext,
+    ) -> Result<Vec<DailyTotal>, ServeError> {
         let request = ShardQuery::AllowedToday(wire::Command { json: user.to_string() });
         let response = self.read_shard(totals_shard, &request, &call.leaders_only()).await?;
         serde_json::from_slice(&response).map_err(|_| malformed_response())
@@ -253,20 +257,21 @@ impl Gateway {
         &self,
         content: &CommandContent<'_>,
         facts: &mut GatewayFacts<'_>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         match content {
             CommandContent::Orders(orders) => self.look_up_loan_events(orders, facts, call).await,
             CommandContent::Agreements(orders) => {
                 let accounts = orders.iter().flat_map(super::receivables::accounts_of);
                 let accounts: BTreeSet<u128> = accounts.map(AccountId::get).collect();
-                facts.ledgers = self.ledgers(accounts, call).await?;
+                facts.ledgers = self.fetch_account_currencies(accounts, call).await?;
                 Ok(())
             }
             CommandContent::Records(book::SET_LIMITS, bytes) => {
-                let changes = command_subjects::records::<LimitChange>(bytes);
-                facts.ledgers =
-                    self.ledgers(changes.map(|change| change.account_id.get()).collect(), call).await?;
+                let changes = command_subjects::iter_packed_records::<LimitChange>(bytes);
+                facts.ledgers = self
+                    .fetch_account_currencies(changes.map(|change| change.account_id.get()).collect(), call)
+                    .await?;
                 Ok(())
             }
             CommandContent::Records(record_kind, bytes) => {
@@ -284,7 +289,7 @@ impl Gateway {
         &self,
         (record_kind, bytes): (u16, &[u8]),
         facts: &mut GatewayFacts<'_>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         if command_subjects::posted_by_records(record_kind, bytes).is_empty() {
             return Ok(());
@@ -292,7 +297,9 @@ impl Gateway {
         let (directory, call) = (facts.directory, &call.leaders_only());
         let parts = if record_kind == book::END_CHAINS {
             let routes = self.route_chain_ends(directory, bytes, call).await?;
-            batch_split::chain_ends(directory, bytes, &routes.found).map_err(ServeError::Rejected)?.1
+            batch_split::split_chain_ends_by_shard(directory, bytes, &routes.found)
+                .map_err(ServeError::Rejected)?
+                .1
         } else {
             let routes = self.route_resolutions(directory, bytes, call).await?;
             routes.split(directory, bytes, &BTreeSet::new())?.parts
@@ -302,14 +309,19 @@ impl Gateway {
             if posted.is_empty() {
                 continue;
             }
-            let query = ShardQuery::Reservations(super::execute::ids(posted.iter().map(|id| id.get())));
+            let query =
+                ShardQuery::Reservations(super::execute::to_wire_ids(posted.iter().map(|id| id.get())));
             let response = self.read_shard(group, &query, call).await?;
             let found: Vec<Option<ReservationDetails>> =
                 serde_json::from_slice(&response).map_err(|_| malformed_response())?;
             for (pending, details) in posted.into_iter().zip(found) {
                 let Some(details) = details else { continue };
                 // If a command posts two reservations with one id, the larger one counts for both.
-                if facts.reservations.get(&pending).is_none_or(|other| other.alone().1 < details.alone().1) {
+                if facts
+                    .reservations
+                    .get(&pending)
+                    .is_none_or(|other| other.amount_without_chain().1 < details.amount_without_chain().1)
+                {
                     facts.reservations.insert(pending, details);
                 }
             }
@@ -321,7 +333,7 @@ impl Gateway {
         &self,
         orders: &[LoanOrder],
         facts: &mut GatewayFacts<'_>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
         let request = ShardQuery::Details(wire::LoanBatch { command });
@@ -343,7 +355,7 @@ impl Gateway {
         content: &CommandContent<'_>,
         facts: &GatewayFacts<'_>,
         (principal, approval): (&Principal, ApprovalRole),
-        call: &Call,
+        call: &CallContext,
     ) -> Result<bool, ServeError> {
         let without_totals = GatewayFacts { moved: Vec::new(), ..facts.clone() };
         if content.authorise(&without_totals.authoriser(Some(principal), approval)).is_err() {
@@ -351,14 +363,15 @@ impl Gateway {
         }
         match content {
             CommandContent::Records(book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES, bytes) => {
-                let ids = command_subjects::records::<Transfer>(bytes).map(|transfer| transfer.id.get());
-                let lookup = self.lookup_transfers(super::execute::ids(ids), call);
+                let ids = command_subjects::iter_packed_records::<Transfer>(bytes)
+                    .map(|transfer| transfer.id.get());
+                let lookup = self.lookup_transfers(super::execute::to_wire_ids(ids), call);
                 let found = Arc::new(Caller::cluster()).scope(lookup).await?.found;
                 Ok(found.iter().all(|found| found.transfer.is_some()))
             }
             CommandContent::Orders(orders) => {
                 let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
-                let request = ShardQuery::LoansHere(super::execute::ids(ids.iter().copied()));
+                let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
                 for (_group, local_ids) in
                     self.query_all_as::<wire::Ids>(&request, &call.leaders_only()).await?

@@ -33,14 +33,14 @@ impl Gateway {
         let reply = match request {
             DiagnosticsRequest::Diagnostics {} => {
                 let config = self.context.config_file.get().and_then(|file| Config::read(file).ok());
-                let metrics = without_amounts(&metrics_page::rendered(&self.context).await);
+                let metrics = without_amounts(&metrics_page::render_prometheus_metrics(&self.context).await);
                 let config = config.as_ref().map(diagnostics::redacted_config);
-                json!({"log": diagnostics::log(), "config": config, "metrics": metrics})
+                json!({"log": diagnostics::retained_log_lines(), "config": config, "metrics": metrics})
             }
             DiagnosticsRequest::CpuProfile { seconds } => Value::String(cpu_profile(seconds).await?),
             DiagnosticsRequest::Locate { accounts } => {
                 let directory = self.context.router.directory();
-                let locations = accounts.iter().map(|account| locate(&directory, account));
+                let locations = accounts.iter().map(|account| account_placement_json(&directory, account));
                 Value::Array(locations.collect::<Result<_, _>>()?)
             }
         };
@@ -49,7 +49,7 @@ impl Gateway {
 }
 
 /// Returns an account's placement in this node's copy of the cluster directory.
-fn locate(directory: &Directory, account: &str) -> Result<Value, ServeError> {
+fn account_placement_json(directory: &Directory, account: &str) -> Result<Value, ServeError> {
     let invalid = || ServeError::Rejected("accounts: an id must be a positive 128-bit integer".to_owned());
     let id: u128 = account.parse().map_err(|_| invalid())?;
     let slot = match home(AccountId::new(id)) {

@@ -10,20 +10,20 @@ mod terms;
 
 pub(super) use terms::effects_of_grant;
 
-use super::{Call, Gateway};
-use crate::command_subjects::{CommandFacts as _, classify_loan_event, records};
+use super::{CallContext, Gateway};
+use crate::command_subjects::{CommandFacts as _, classify_loan_event, iter_packed_records};
 use crate::directory::command_content::{CommandContent, DESCRIBED_EVENTS_MAX, GatewayFacts};
 use crate::error::ServeError;
 use crate::gateway::reading_scope::loan_ledger_and_product;
 use crate::gateway::receivables::{accounts_of, receivable_of};
 use crate::shard::kind;
-use fen_access::check::{Coverage, EffectivePermissions, EventAttributes};
+use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
 use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::order::{DUE, LoanAction, LoanOrder, Reschedule};
-use fen_book::operations::LoanPayment;
+use fen_book::operations::LoanPaymentDirection;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, BusinessDate, ChainEnd, LimitChange, Transfer,
 };
@@ -35,7 +35,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The objects that a command affects, used to decide whether a user may see it.
 #[derive(Default)]
-pub(super) struct Subjects {
+pub(super) struct AffectedObjects {
     pub(super) ledgers: BTreeSet<u32>,
     pub(super) accounts: BTreeSet<u128>,
     pub(super) loans: BTreeSet<u128>,
@@ -47,27 +47,32 @@ pub(super) struct Subjects {
     pub(super) reservations: BTreeSet<u128>,
 }
 
-impl Subjects {
+impl AffectedObjects {
     pub(super) fn of(content: &CommandContent<'_>) -> Self {
         let mut all = Self::default();
         match content {
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
-                all.ledgers.extend(records::<Account>(bytes).map(|account| account.ledger.get()));
+                all.ledgers.extend(iter_packed_records::<Account>(bytes).map(|account| account.ledger.get()));
             }
             CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => {
-                all.ledgers.extend(records::<AccountOpening>(bytes).map(|item| item.account.ledger.get()));
+                all.ledgers.extend(
+                    iter_packed_records::<AccountOpening>(bytes).map(|item| item.account.ledger.get()),
+                );
             }
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
-                all.accounts.extend(records::<LimitChange>(bytes).map(|change| change.account_id.get()));
+                all.accounts
+                    .extend(iter_packed_records::<LimitChange>(bytes).map(|change| change.account_id.get()));
             }
             CommandContent::Records(kind::END_CHAINS, bytes) => {
-                all.reservations.extend(records::<ChainEnd>(bytes).map(|end| end.pending_id.get()));
+                all.reservations
+                    .extend(iter_packed_records::<ChainEnd>(bytes).map(|end| end.pending_id.get()));
             }
             CommandContent::Change(_) => {}
             CommandContent::Records(_transfers, bytes) => {
-                all.reservations.extend(records::<Transfer>(bytes).map(|transfer| transfer.pending_id.get()));
+                all.reservations
+                    .extend(iter_packed_records::<Transfer>(bytes).map(|transfer| transfer.pending_id.get()));
                 all.reservations.remove(&0);
-                for transfer in records::<Transfer>(bytes) {
+                for transfer in iter_packed_records::<Transfer>(bytes) {
                     all.reservations.remove(&transfer.id.get());
                     all.ledgers.insert(transfer.ledger.get());
                     all.accounts
@@ -102,7 +107,7 @@ impl Subjects {
 }
 
 /// The accounts and loans that are visible to a user.
-pub(super) struct VisibleState {
+pub(super) struct VisibleAccountsAndLoans {
     accounts: BTreeMap<u128, (wire::Account, u128)>,
     loans: BTreeMap<u128, Value>,
     /// The spending rules and holds of accounts.
@@ -116,14 +121,14 @@ fn parse_minor_units(value: &Value) -> i128 {
     value.as_str().and_then(|text| text.parse().ok()).unwrap_or(0)
 }
 
-fn sum_of(parts: &Value) -> i128 {
+fn sum_loan_components(parts: &Value) -> i128 {
     ["principal", "interest", "fees", "penalties"].iter().map(|part| parse_minor_units(&parts[*part])).sum()
 }
 
 /// Returns the amount owed on a loan today according to its document, excluding future interest.
 fn owed_today(loan: &Value) -> i128 {
     let today = &loan["owed_today"];
-    sum_of(if today.is_object() { today } else { &loan["balances"] })
+    sum_loan_components(if today.is_object() { today } else { &loan["balances"] })
 }
 
 /// Returns an account's balance from its owner's point of view.
@@ -167,7 +172,7 @@ fn account_label(account: u128) -> String {
     format!("account {}", AccountId::new(account))
 }
 
-impl VisibleState {
+impl VisibleAccountsAndLoans {
     fn ledger(&self, account: u128) -> u32 {
         self.accounts.get(&account).map_or(0, |(account, _)| account.ledger)
     }
@@ -199,7 +204,7 @@ impl VisibleState {
     }
 
     /// Returns the balances before and after these changes.
-    fn balances(&self, changes: &BTreeMap<u128, i128>) -> Vec<ProposalEffect> {
+    fn balance_effects(&self, changes: &BTreeMap<u128, i128>) -> Vec<ProposalEffect> {
         let effect = |(id, change): (&u128, &i128)| {
             let (account, _) = self.accounts.get(id)?;
             let before = balance(account);
@@ -216,7 +221,7 @@ impl VisibleState {
     pub(super) fn effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
-                let changes = records::<LimitChange>(bytes);
+                let changes = iter_packed_records::<LimitChange>(bytes);
                 changes.filter_map(|change| self.limit_effect(&change)).collect()
             }
             CommandContent::Records(kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES, bytes) => {
@@ -229,7 +234,7 @@ impl VisibleState {
                 orders.iter().flat_map(|operation| self.agreement_effects(operation)).collect()
             }
             CommandContent::Records(kind::CREATE_ACCOUNTS, bytes) => {
-                let opened = records::<Account>(bytes);
+                let opened = iter_packed_records::<Account>(bytes);
                 opened.map(|account| opening_effect(&account, 0)).collect()
             }
             CommandContent::Records(kind::OPEN_ACCOUNTS, bytes) => self.opening_effects(bytes),
@@ -243,14 +248,14 @@ impl VisibleState {
     /// Returns the effects of opening accounts, including those on the contra accounts that fund them.
     fn opening_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
         let (mut effects, mut changes) = (Vec::new(), BTreeMap::new());
-        for new in records::<AccountOpening>(bytes) {
+        for new in iter_packed_records::<AccountOpening>(bytes) {
             effects.push(opening_effect(&new.account, new.limit.get()));
             let amount = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
             let change = amount(new.opening_debit).saturating_sub(amount(new.opening_credit));
             let sum = changes.entry(new.contra_account_id.get()).or_insert(0_i128);
             *sum = sum.saturating_add(change);
         }
-        effects.extend(self.balances(&changes));
+        effects.extend(self.balance_effects(&changes));
         effects
     }
 
@@ -275,8 +280,9 @@ impl VisibleState {
         let ledger = self.ledger(account);
         let owed = loan.map(owed_today);
         if let Some(payment) = operation.act.operation().spec().payment {
-            let change = if payment == LoanPayment::Collected { amount.saturating_neg() } else { amount };
-            let mut effects = self.balances(&[(account, change)].into());
+            let change =
+                if payment == LoanPaymentDirection::Collected { amount.saturating_neg() } else { amount };
+            let mut effects = self.balance_effects(&[(account, change)].into());
             let settled = owed.filter(|_| matches!(operation.act, LoanAction::Settle { .. }));
             effects.extend(settled.map(|owed| ProposalEffect {
                 what: format!("amount waived on loan {}", operation.loan_id),
@@ -337,15 +343,19 @@ impl VisibleState {
 impl Gateway {
     /// Looks up the objects that commands affect, with the caller's permissions. Anything unavailable is
     /// omitted.
-    pub(super) async fn look_up_subjects(&self, subjects: &[Subjects], call: &Call) -> VisibleState {
-        let all = |ids: fn(&Subjects) -> &BTreeSet<u128>| -> BTreeSet<u128> {
+    pub(super) async fn look_up_subjects(
+        &self,
+        subjects: &[AffectedObjects],
+        call: &CallContext,
+    ) -> VisibleAccountsAndLoans {
+        let all = |ids: fn(&AffectedObjects) -> &BTreeSet<u128>| -> BTreeSet<u128> {
             subjects.iter().flat_map(|subjects| ids(subjects).iter().copied()).collect()
         };
         let loan_ids = all(|subjects| &subjects.loans);
         let found = if loan_ids.is_empty() {
             Vec::new()
         } else {
-            let request = super::execute::ids(loan_ids.iter().copied());
+            let request = super::execute::to_wire_ids(loan_ids.iter().copied());
             self.lookup_loans(request, call).await.map(|found| found.found).unwrap_or_default()
         };
         let parse = |json: String| serde_json::from_str::<Value>(&json).ok();
@@ -355,7 +365,7 @@ impl Gateway {
         let found = if reservation_ids.is_empty() {
             Vec::new()
         } else {
-            let request = super::execute::ids(reservation_ids.iter().copied());
+            let request = super::execute::to_wire_ids(reservation_ids.iter().copied());
             Box::pin(self.lookup_transfers(request, call)).await.map(|found| found.found).unwrap_or_default()
         };
         let reservations: BTreeMap<u128, Transfer> = reservation_ids
@@ -372,7 +382,7 @@ impl Gateway {
         let found = if account_ids.is_empty() {
             Vec::new()
         } else {
-            let request = super::execute::ids(account_ids.iter().copied());
+            let request = super::execute::to_wire_ids(account_ids.iter().copied());
             self.lookup_positions(&request, call).await.map(|found| found.found).unwrap_or_default()
         };
         let to_entry = |(id, position): (u128, wire::Position)| {
@@ -387,7 +397,7 @@ impl Gateway {
         let receivables = all(|subjects| &subjects.receivables);
         let receivables =
             self.report_by_id(receivables, |ids| Report::Receivables(ids.collect()), call).await;
-        VisibleState { accounts, loans, rules, receivables, reservations }
+        VisibleAccountsAndLoans { accounts, loans, rules, receivables, reservations }
     }
 
     /// Runs a report and returns its results by id.
@@ -395,12 +405,13 @@ impl Gateway {
         &self,
         ids: BTreeSet<u128>,
         report: impl FnOnce(std::collections::btree_set::IntoIter<u128>) -> Report,
-        call: &Call,
+        call: &CallContext,
     ) -> BTreeMap<u128, Value> {
         if ids.is_empty() {
             return BTreeMap::new();
         }
-        let parts = self.documents(&report(ids.clone().into_iter()), call).await.unwrap_or_default();
+        let parts =
+            self.collect_report_documents(&report(ids.clone().into_iter()), call).await.unwrap_or_default();
         let found = parts.into_iter().flat_map(|part| ids.iter().copied().zip(part));
         found.filter_map(|(id, json)| Some((id, serde_json::from_str(&json?).ok()?))).collect()
     }
@@ -409,7 +420,7 @@ impl Gateway {
     pub(super) fn effects_of(
         &self,
         content: &CommandContent<'_>,
-        state: &VisibleState,
+        state: &VisibleAccountsAndLoans,
     ) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Product(product) => self.product_effects(product),
@@ -430,10 +441,10 @@ impl Gateway {
         &self,
         content: &CommandContent<'_>,
         permissions: &EffectivePermissions,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Option<String>, ServeError> {
         let permission = content.operation().permission();
-        let mut subjects = Subjects::of(content);
+        let mut subjects = AffectedObjects::of(content);
         match content {
             CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Agreements(_) => {}
             CommandContent::Orders(orders) => {
@@ -451,14 +462,15 @@ impl Gateway {
             return Ok(None);
         }
         if !subjects.loans.is_empty() {
-            let found = self.lookup_loans(super::execute::ids(subjects.loans.iter().copied()), call).await?;
+            let found =
+                self.lookup_loans(super::execute::to_wire_ids(subjects.loans.iter().copied()), call).await?;
             // A different role may make the loan visible, so check the scope explicitly.
             let directory = self.context.router.directory();
             let is_out_of_scope = |document: &String| {
                 let (ledger, product) = loan_ledger_and_product(&directory, document);
                 let coverage = permissions
                     .covers(permission, &EventAttributes { ledger, product, ..EventAttributes::default() });
-                matches!(coverage, Coverage::LedgerOutOfScope | Coverage::ProductOutOfScope)
+                matches!(coverage, ScopeCoverage::LedgerOutOfScope | ScopeCoverage::ProductOutOfScope)
             };
             let mut loans = subjects.loans.iter().zip(&found.found);
             if let Some((loan, _)) = loans.find(|(_, found)| found.json.as_ref().is_none_or(is_out_of_scope))
@@ -469,11 +481,11 @@ impl Gateway {
         if subjects.accounts.is_empty() {
             return Ok(None);
         }
-        let request = super::execute::ids(subjects.accounts.iter().copied());
+        let request = super::execute::to_wire_ids(subjects.accounts.iter().copied());
         let found = self.lookup_positions(&request, call).await?;
         let is_out_of_scope = |account: &wire::Account| {
             let touched = EventAttributes { ledger: account.ledger, ..EventAttributes::default() };
-            permissions.covers(permission, &touched) == Coverage::LedgerOutOfScope
+            permissions.covers(permission, &touched) == ScopeCoverage::LedgerOutOfScope
         };
         let mut accounts = subjects.accounts.iter().zip(&found.found);
         let out_of_scope = accounts.find(|(_, found)| found.account.as_ref().is_none_or(is_out_of_scope));
@@ -482,7 +494,7 @@ impl Gateway {
 
     /// Describes a command for the approver and for the audit stream, in major units and with before and
     /// after values.
-    pub(super) async fn describe(&self, content: &CommandContent<'_>, call: &Call) -> String {
+    pub(super) async fn describe(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let needs_lookup = match content {
             CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Orders(_) => true,
             CommandContent::Agreements(orders) => {
@@ -496,14 +508,14 @@ impl Gateway {
         if !needs_lookup || content.count() > DESCRIBED_EVENTS_MAX {
             return content.describe();
         }
-        let state = self.look_up_subjects(&[Subjects::of(content)], call).await;
+        let state = self.look_up_subjects(&[AffectedObjects::of(content)], call).await;
         let descriptions: Vec<String> = match content {
             CommandContent::Records(_limits, bytes) => {
                 let change = |change: LimitChange| {
                     let ProposalEffect { what: subject, before, after } = state.limit_effect(&change)?;
                     Some(format!("{subject} from {before} to {after}"))
                 };
-                records::<LimitChange>(bytes).filter_map(change).collect()
+                iter_packed_records::<LimitChange>(bytes).filter_map(change).collect()
             }
             CommandContent::Orders(orders) => {
                 orders.iter().map(|order| state.describe_loan_operation(order)).collect()
@@ -524,9 +536,9 @@ impl Gateway {
     }
 
     /// Describes a command that awaits approval, including the amounts and accounts that it leaves to the ledger.
-    pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &Call) -> String {
+    pub(super) async fn describe_proposal(&self, content: &CommandContent<'_>, call: &CallContext) -> String {
         let mut parts = vec![Box::pin(self.describe(content, call)).await];
-        let (subjects, directory) = (Subjects::of(content), self.context.router.directory());
+        let (subjects, directory) = (AffectedObjects::of(content), self.context.router.directory());
         let mut facts = GatewayFacts::of(&directory);
         if matches!(content, CommandContent::Orders(_) | CommandContent::Records(kind::END_CHAINS, _)) {
             // If a shard is unavailable, the description is shorter.
@@ -558,9 +570,10 @@ impl Gateway {
         &self,
         account: AccountId,
         record: &CustomerRecord,
-        call: &Call,
+        call: &CallContext,
     ) -> String {
-        let current = self.documents(&Report::Rules(vec![account]), call).await.unwrap_or_default();
+        let current =
+            self.collect_report_documents(&Report::Rules(vec![account]), call).await.unwrap_or_default();
         let current = current.into_iter().flatten().flatten().next();
         let current: Value = current.and_then(|json| serde_json::from_str(&json).ok()).unwrap_or_default();
         let (before, ledger) = (&current["customer"], record.ledger.get());
@@ -595,7 +608,7 @@ impl Gateway {
     }
 }
 
-impl VisibleState {
+impl VisibleAccountsAndLoans {
     fn describe_loan_operation(&self, event: &LoanOrder) -> String {
         let (operation, _, amount) = classify_loan_event(&event.act);
         let account = self.account_of(event);

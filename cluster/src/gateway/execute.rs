@@ -1,6 +1,6 @@
 //! Executes any `fen exec` command, from its JSON to its response line.
 
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::directory::command_content::lookup_operation;
 use crate::error::ServeError;
 use crate::shard::kind;
@@ -10,8 +10,8 @@ use fen_book::loan::command::ORDERS_MAX;
 use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Position, Timestamp, Transfer};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEvent;
-use fen_json::reply::{JsonResponse, reply};
-use fen_json::{FieldError, Path, parse_request};
+use fen_json::reply::{JsonResponse, format_response};
+use fen_json::{FieldError, FieldPath, parse_request};
 use fen_terms::Day;
 use std::fmt::Write as _;
 use zerocopy::{Immutable, IntoBytes};
@@ -39,7 +39,7 @@ impl From<FieldError> for ExecuteError {
 
 /// A result that includes its status name.
 struct NamedResult(wire::Result);
-struct DayEnd(wire::DayEnd);
+struct DayEndJsonResponse(wire::DayEnd);
 
 impl JsonResponse for NamedResult {
     fn write(&self, out: &mut String) {
@@ -49,7 +49,7 @@ impl JsonResponse for NamedResult {
     }
 }
 
-impl JsonResponse for DayEnd {
+impl JsonResponse for DayEndJsonResponse {
     fn write(&self, out: &mut String) {
         let wire::DayEnd { result, business_date, loans, .. } = &self.0;
         let wire::Result { timestamp, name, .. } = result.clone().unwrap_or_default();
@@ -71,11 +71,14 @@ fn require_decoded<T>(decoded: Option<Vec<T>>) -> Result<Vec<T>, ServeError> {
     decoded.ok_or_else(malformed_response)
 }
 
-pub(super) fn ids(ids: impl Iterator<Item = u128>) -> wire::Ids {
+pub(super) fn to_wire_ids(ids: impl Iterator<Item = u128>) -> wire::Ids {
     wire::Ids { ids: ids.map(|id| records::halves(id).unwrap_or_default()).collect() }
 }
 
-fn outcomes<S>(packed: &[u8], status: impl Fn(u16) -> Option<S>) -> Result<Vec<Outcome<S>>, ServeError> {
+fn decode_outcomes<S>(
+    packed: &[u8],
+    status: impl Fn(u16) -> Option<S>,
+) -> Result<Vec<Outcome<S>>, ServeError> {
     let results = records::unpack_results(packed).ok_or_else(malformed_response)?;
     let outcome = |result: records::PackedResult| {
         Some(Outcome { timestamp: result.timestamp, status: status(result.status)? })
@@ -83,25 +86,30 @@ fn outcomes<S>(packed: &[u8], status: impl Fn(u16) -> Option<S>) -> Result<Vec<O
     require_decoded(results.into_iter().map(outcome).collect())
 }
 
-fn accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ServeError> {
+fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ServeError> {
     let decode = |found: &wire::FoundAccount| found.account.as_ref().map(records::account).transpose();
     message.found.iter().map(decode).collect::<Result<_, _>>().map_err(|_| malformed_response())
 }
 
-fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ServeError> {
+fn decode_found_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ServeError> {
     let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
     message.found.iter().map(decode).collect::<Result<_, _>>().map_err(|_| malformed_response())
 }
 
 impl Gateway {
     /// Parses and executes a command, and returns its reply.
-    pub(crate) async fn execute(&self, command: &str, call: &Call) -> Result<String, ExecuteError> {
-        let json = parse_request(command).map_err(|malformed| Path::Root.error(malformed.to_string()))?;
+    pub(crate) async fn execute(&self, command: &str, call: &CallContext) -> Result<String, ExecuteError> {
+        let json =
+            parse_request(command).map_err(|malformed| FieldPath::Root.error(malformed.to_string()))?;
         Box::pin(self.dispatch(parse_command(&json)?, call)).await
     }
 
     /// Executes a parsed command and returns its reply.
-    pub(crate) async fn dispatch(&self, command: ExecCommand, call: &Call) -> Result<String, ExecuteError> {
+    pub(crate) async fn dispatch(
+        &self,
+        command: ExecCommand,
+        call: &CallContext,
+    ) -> Result<String, ExecuteError> {
         if let Some(operation) = lookup_operation(&command) {
             self.authorize_current(operation)?;
         }
@@ -110,55 +118,57 @@ impl Gateway {
             ExecCommand::CreateAccounts(events) => {
                 let (response, _) =
                     self.submit_records(kind::CREATE_ACCOUNTS, pack_records(&events), call).await?;
-                reply(op, &outcomes(&response, CreateAccountStatus::from_number)?)
+                format_response(op, &decode_outcomes(&response, CreateAccountStatus::from_number)?)
             }
             ExecCommand::CreateTransfers(events) => {
                 let (response, _) =
                     self.submit_records(kind::CREATE_TRANSFERS, pack_records(&events), call).await?;
-                reply(op, &outcomes(&response, CreateTransferStatus::from_number)?)
+                format_response(op, &decode_outcomes(&response, CreateTransferStatus::from_number)?)
             }
             ExecCommand::CreateTransfersWithBalances(events) => {
                 let receipts = self.submit_with_receipts(pack_records(&events), call).await?.receipts;
-                reply(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
+                format_response(op, &require_decoded(receipts.iter().map(replies::receipt).collect())?)
             }
             ExecCommand::OpenAccounts(events) => {
                 let openings = self.submit_openings(pack_records(&events), call).await?.openings;
-                reply(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
+                format_response(op, &require_decoded(openings.iter().map(replies::opening).collect())?)
             }
             ExecCommand::SetLimits(events) => {
                 let results = self.submit_limits(pack_records(&events), call).await?.results;
-                reply(op, &require_decoded(results.iter().map(replies::limit).collect())?)
+                format_response(op, &require_decoded(results.iter().map(replies::limit).collect())?)
             }
             ExecCommand::PostPendingChains(events) | ExecCommand::VoidPendingChains(events) => {
                 let results = self.submit_chain_ends(pack_records(&events), call).await?.results;
-                reply(op, &require_decoded(results.iter().map(replies::chain).collect())?)
+                format_response(op, &require_decoded(results.iter().map(replies::chain).collect())?)
             }
             ExecCommand::PutProducts(products) => {
                 let mut results = Vec::with_capacity(products.len());
                 for product in &products {
                     results.push(NamedResult(self.put_product(product, call).await?));
                 }
-                reply(op, &results)
+                format_response(op, &results)
             }
             ExecCommand::PutDepositProducts(products) => {
                 let mut results = Vec::with_capacity(products.len());
                 for product in &products {
                     results.push(NamedResult(self.put_deposit_product(product, call).await?));
                 }
-                reply(op, &results)
+                format_response(op, &results)
             }
-            ExecCommand::Agreements(_, orders) => reply(
+            ExecCommand::Agreements(_, orders) => format_response(
                 op,
                 &self.apply_agreements(orders, call).await?.into_iter().map(NamedResult).collect::<Vec<_>>(),
             ),
-            ExecCommand::Report(report) => reply(op, &self.report(&report, call).await?),
+            ExecCommand::Report(report) => format_response(op, &self.report(&report, call).await?),
             ExecCommand::Loans(_, events) => self.loan_events(op, events, call).await?,
-            ExecCommand::DayEnd(through) => reply(op, &[DayEnd(self.day_end(through, call).await?)]),
+            ExecCommand::DayEnd(through) => {
+                format_response(op, &[DayEndJsonResponse(self.day_end(through, call).await?)])
+            }
             ExecCommand::Tick(_) => {
                 let reason = "tick moves the clock of an in-memory ledger only";
-                return Err(ExecuteError::Invalid(Path::Root.field("op").error(reason)));
+                return Err(ExecuteError::Invalid(FieldPath::Root.field("op").error(reason)));
             }
-            ExecCommand::LookupProducts(requested) => reply(op, &self.lookup_products(&requested)),
+            ExecCommand::LookupProducts(requested) => format_response(op, &self.lookup_products(&requested)),
             query @ (ExecCommand::LookupAccounts(_)
             | ExecCommand::LookupTransfers(_)
             | ExecCommand::LookupPositions(_)
@@ -170,48 +180,58 @@ impl Gateway {
     }
 
     /// Submits loan events, split into as many commands as needed. Each event is independent.
-    async fn loan_events(&self, op: &str, events: Vec<LoanEvent>, call: &Call) -> Result<String, ServeError> {
+    async fn loan_events(
+        &self,
+        op: &str,
+        events: Vec<LoanEvent>,
+        call: &CallContext,
+    ) -> Result<String, ServeError> {
         let mut results = Vec::with_capacity(events.len());
         let mut events = events.into_iter();
         while events.len() > 0 {
             let orders = events.by_ref().take(ORDERS_MAX).map(LoanEvent::into_command).collect();
             results.extend(self.submit_loan_commands(orders, call).await?.into_iter().map(NamedResult));
         }
-        Ok(reply(op, &results))
+        Ok(format_response(op, &results))
     }
 
-    async fn look_up(&self, op: &str, command: ExecCommand, call: &Call) -> Result<String, ServeError> {
+    async fn look_up(
+        &self,
+        op: &str,
+        command: ExecCommand,
+        call: &CallContext,
+    ) -> Result<String, ServeError> {
         Ok(match command {
             ExecCommand::LookupAccounts(requested) => {
-                let requested = ids(requested.iter().map(|id| id.get()));
-                reply(op, &accounts(&self.lookup_accounts(&requested, call).await?)?)
+                let requested = to_wire_ids(requested.iter().map(|id| id.get()));
+                format_response(op, &decode_found_accounts(&self.lookup_accounts(&requested, call).await?)?)
             }
             ExecCommand::LookupTransfers(requested) => {
-                let requested = ids(requested.iter().map(|id| id.get()));
-                reply(op, &transfers(&self.lookup_transfers(requested, call).await?)?)
+                let requested = to_wire_ids(requested.iter().map(|id| id.get()));
+                format_response(op, &decode_found_transfers(&self.lookup_transfers(requested, call).await?)?)
             }
             ExecCommand::LookupPositions(requested) => {
-                let requested = ids(requested.iter().map(|id| id.get()));
+                let requested = to_wire_ids(requested.iter().map(|id| id.get()));
                 let found = self.lookup_positions(&requested, call).await?.found;
                 let positions: Result<Vec<Option<Position>>, String> =
                     found.iter().map(records::position).collect();
-                reply(op, &positions.map_err(|_| malformed_response())?)
+                format_response(op, &positions.map_err(|_| malformed_response())?)
             }
             ExecCommand::AccountTransfers(filter) => {
                 let filter = records::account_filter_message(&filter);
-                reply(op, &transfers(&self.account_transfers(filter, call).await?)?)
+                format_response(op, &decode_found_transfers(&self.account_transfers(filter, call).await?)?)
             }
             ExecCommand::AccountBalances(filter) => {
                 let found = self.balances(records::account_filter_message(&filter), call).await?;
-                reply(op, &found.lines.iter().map(records::balance_line).collect::<Vec<_>>())
+                format_response(op, &found.lines.iter().map(records::balance_line).collect::<Vec<_>>())
             }
             ExecCommand::QueryAccounts(filter) => {
                 let filter = records::query_filter_message(&filter);
-                reply(op, &accounts(&self.query_accounts(filter, call).await?)?)
+                format_response(op, &decode_found_accounts(&self.query_accounts(filter, call).await?)?)
             }
             ExecCommand::QueryTransfers(filter) => {
                 let filter = records::query_filter_message(&filter);
-                reply(op, &transfers(&self.query_transfers(filter, call).await?)?)
+                format_response(op, &decode_found_transfers(&self.query_transfers(filter, call).await?)?)
             }
             ExecCommand::CreateAccounts(_)
             | ExecCommand::OpenAccounts(_)
@@ -227,7 +247,7 @@ impl Gateway {
             | ExecCommand::LookupProducts(_)
             | ExecCommand::Loans(..)
             | ExecCommand::DayEnd(_)
-            | ExecCommand::Tick(_) => reply::<Timestamp>(op, &[]),
+            | ExecCommand::Tick(_) => format_response::<Timestamp>(op, &[]),
         })
     }
 }

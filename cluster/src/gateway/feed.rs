@@ -10,13 +10,13 @@
 //! delivered before anything else. An idle stream sends empty pages as keep-alives. The reader is
 //! authorised again for each page, so a stream ends when its role is revoked or narrowed.
 
-use super::{Call, Gateway, not_bootstrapped};
+use super::{CallContext, Gateway, not_bootstrapped};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::access::forbidden;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
-use fen_access::{Mode, Operation};
+use fen_access::{EnforcementMode, Operation};
 use fen_api::wire;
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
@@ -33,7 +33,7 @@ const EMPTY_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// shard's first page.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Delay before retrying an unavailable shard.
-const RETRY_DELAY: Duration = Duration::from_millis(50);
+const FEED_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 
@@ -81,7 +81,7 @@ fn shards(directory: &Directory) -> BTreeSet<u32> {
 impl Gateway {
     /// Starts a feed. It ends when the reader drops it, when all changes have been delivered and it is not
     /// following, or on an error.
-    pub(crate) fn feed(
+    pub(crate) fn start_change_feed(
         &self,
         request: &wire::FeedRequest,
     ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeError> {
@@ -93,7 +93,7 @@ impl Gateway {
             )
         });
         if let Some(scope) = self.read_scope(Operation::ReadFeed) {
-            request.ledger = scope.ledger(request.ledger)?;
+            request.ledger = scope.resolve_ledger_filter(request.ledger)?;
             scope.require_all_products(request.ledger.as_slice())?;
         }
         let cursor = FeedCursor::parse(&request.from).map_err(ServeError::Rejected)?;
@@ -132,13 +132,13 @@ impl Gateway {
     /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
     fn authorise_feed(&self, ledger: Option<u32>) -> Result<(), ServeError> {
         let directory = self.context.router.directory();
-        let is_enforced = directory.access.mode() == Mode::Closed;
+        let is_enforced = directory.access.mode() == EnforcementMode::Closed;
         let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.is_approved) else {
             return Ok(());
         };
         directory.access.authorize(caller.principal.as_ref(), Operation::ReadFeed).map_err(forbidden)?;
         let Some(scope) = self.read_scope(Operation::ReadFeed) else { return Ok(()) };
-        let allowed = scope.ledger(ledger)?;
+        let allowed = scope.resolve_ledger_filter(ledger)?;
         if allowed != ledger.filter(|ledger| *ledger != 0) {
             return Err(scope.out_of_scope("all ledgers, which this feed covers"));
         }
@@ -154,7 +154,7 @@ impl Gateway {
     ) {
         let mut last_sent_at: Option<Instant> = None;
         loop {
-            let call = Call::with_timeout(None, false);
+            let call = CallContext::with_timeout(None, false);
             let query = ShardQuery::Feed(request.clone());
             let page = tokio::select! {
                 page = self.read_shard(GroupId(shard), &query, &call) => page,
@@ -165,12 +165,12 @@ impl Gateway {
             let page: wire::FeedPage = match page {
                 Ok(page) => page,
                 Err(ServeError::Busy) => {
-                    tokio::time::sleep(RETRY_DELAY).await;
+                    tokio::time::sleep(FEED_RETRY_DELAY).await;
                     continue;
                 }
                 // In follow mode, keep retrying: a leader will be elected.
                 Err(error) if error.is_unavailable() && request.follow => {
-                    tokio::time::sleep(RETRY_DELAY).await;
+                    tokio::time::sleep(FEED_RETRY_DELAY).await;
                     continue;
                 }
                 Err(error) => {
@@ -205,7 +205,7 @@ struct MergedFeed {
 
 impl MergedFeed {
     /// Rewrites a shard's page to carry the positions of all shards.
-    fn page(&mut self, shard: u32, mut page: wire::FeedPage) -> ShardFeedPage {
+    fn with_merged_cursor(&mut self, shard: u32, mut page: wire::FeedPage) -> ShardFeedPage {
         for change in &mut page.changes {
             self.cursor.advance(shard, &change.position)?;
             change.position = self.cursor.to_string();
@@ -235,7 +235,7 @@ impl MergedFeed {
                 break;
             };
             awaited.remove(&shard);
-            match page.and_then(|page| self.page(shard, page)) {
+            match page.and_then(|page| self.with_merged_cursor(shard, page)) {
                 Err(error) => return vec![Err(error)],
                 page => pages.push(page),
             }
@@ -262,7 +262,7 @@ async fn merge(
         let merged_page = tokio::select! {
             part = parts.recv() => match part {
                 None => return,
-                Some((shard, page)) => page.and_then(|page| merged.page(shard, page)),
+                Some((shard, page)) => page.and_then(|page| merged.with_merged_cursor(shard, page)),
             },
             changed = changes.changed() => {
                 let is_same = changed.is_ok() && shards(&changes.borrow()) == merged.shards;
@@ -310,11 +310,11 @@ mod tests {
             is_end: true,
             ..wire::FeedPage::default()
         };
-        let merged_page = merged.page(2, page(&["1.0.5", "2.0.6"], "3.0.7")).unwrap();
+        let merged_page = merged.with_merged_cursor(2, page(&["1.0.5", "2.0.6"], "3.0.7")).unwrap();
         assert_eq!(merged_page.changes[0].position, "1:1.1.10,2:1.0.5");
         assert_eq!((merged_page.position.as_str(), merged_page.is_end), ("1:1.1.10,2:3.0.7", false));
-        let merged_page = merged.page(1, page(&[], "2.1.11")).unwrap();
+        let merged_page = merged.with_merged_cursor(1, page(&[], "2.1.11")).unwrap();
         assert_eq!((merged_page.position.as_str(), merged_page.is_end), ("1:2.1.11,2:3.0.7", true));
-        assert!(merged.page(1, page(&["?"], "2.1.11")).is_err());
+        assert!(merged.with_merged_cursor(1, page(&["?"], "2.1.11")).is_err());
     }
 }

@@ -11,7 +11,7 @@ pub(super) struct Gauges {
 impl Gauges {
     /// Writes one line per value, with its labels after the node label. Writes nothing if there are no
     /// values.
-    pub(super) fn put<V: Display>(
+    pub(super) fn write_gauge<V: Display>(
         &mut self,
         name: &str,
         help: &str,
@@ -30,12 +30,12 @@ impl Gauges {
 
     /// Writes a gauge with a single value for the node.
     pub(super) fn put_single(&mut self, name: &str, help: &str, value: impl Display) {
-        self.put(name, help, [(String::new(), value)]);
+        self.write_gauge(name, help, [(String::new(), value)]);
     }
 
     /// Writes a gauge with a single labelled value.
     pub(super) fn put_labelled(&mut self, name: &str, help: &str, labels: String, value: impl Display) {
-        self.put(name, help, [(labels, value)]);
+        self.write_gauge(name, help, [(labels, value)]);
     }
 }
 
@@ -45,7 +45,7 @@ pub(super) fn label(name: &str, value: impl Display) -> String {
 }
 
 /// Formats milliseconds as seconds, the unit of all time metrics.
-pub(super) fn seconds(milliseconds: impl TryInto<i64>) -> String {
+pub(super) fn format_ms_as_seconds(milliseconds: impl TryInto<i64>) -> String {
     let milliseconds = milliseconds.try_into().unwrap_or(i64::MAX);
     let (sign, magnitude) = (if milliseconds < 0 { "-" } else { "" }, milliseconds.unsigned_abs());
     format!("{sign}{}.{:03}", magnitude / 1_000, magnitude % 1_000)

@@ -7,13 +7,13 @@
 //! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
 //! reflects a single point in time: when the first page was requested.
 
-use super::{Call, Gateway, malformed_response, status};
+use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
-use crate::gateway::all_shards::sum;
+use crate::gateway::all_shards::sum_bank_account_parts;
 use crate::node::access::forbidden;
-use crate::node::router::gather::all_parts;
+use crate::node::router::gather::require_all_parts;
 use crate::peer_request::{self, ShardQuery};
-use crate::shard::new_ids::Owner;
+use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
 use fen_api::{records, search, wire};
@@ -29,7 +29,7 @@ use std::fmt::Write as _;
 use tonic::{Request, Response, Status};
 
 /// Maximum and default number of results of one search.
-const RESULTS_MAX: u32 = fen_ledger::search::FOUND_MAX;
+const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::FOUND_MAX;
 
 fn invalid_cursor(reason: &str) -> ServeError {
     ServeError::Rejected(format!("invalid cursor: {reason}: pass the value of `next` unchanged"))
@@ -91,9 +91,13 @@ impl SearchCursor {
 }
 
 /// Sorts and truncates the results, and returns them with the cursor of the next page.
-fn page<T>(mut found: Vec<(SearchCursor, T)>, newest_first: bool, limit: u32) -> (Vec<T>, String) {
-    let limit =
-        usize::try_from(if limit == 0 { RESULTS_MAX } else { limit.min(RESULTS_MAX) }).unwrap_or(usize::MAX);
+fn paginate_results<T>(
+    mut found: Vec<(SearchCursor, T)>,
+    newest_first: bool,
+    limit: u32,
+) -> (Vec<T>, String) {
+    let limit = usize::try_from(if limit == 0 { SEARCH_RESULTS_MAX } else { limit.min(SEARCH_RESULTS_MAX) })
+        .unwrap_or(usize::MAX);
     found.sort_by_key(|(position, _)| *position);
     if newest_first {
         found.reverse();
@@ -141,7 +145,7 @@ impl Gateway {
         &self,
         only: Option<GroupId>,
         query: impl Fn(u32) -> ShardQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
         let directory = self.context().router.directory();
         if !directory.is_initialised() {
@@ -157,7 +161,7 @@ impl Gateway {
                 });
             }
         }
-        all_parts(join_all(queries).await)
+        require_all_parts(join_all(queries).await)
     }
 
     fn known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
@@ -171,12 +175,12 @@ impl Gateway {
     pub(crate) async fn search_transfers(
         &self,
         mut request: wire::TransferSearch,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::FoundTransfers, ServeError> {
         Self::set_audit_subject(|| describe_transfer_search(&request));
         let scope = self.read_scope(Operation::Search);
         if let Some(scope) = &scope {
-            request.ledger = scope.range(request.ledger)?;
+            request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
         let query_for_shard = |shard| {
@@ -192,7 +196,7 @@ impl Gateway {
                 |transfer: wire::Transfer| (SearchCursor { timestamp: transfer.timestamp, shard }, transfer);
             found.extend(part.transfers.into_iter().map(with_position));
         }
-        let (mut transfers, next) = page(found, request.newest_first, request.limit);
+        let (mut transfers, next) = paginate_results(found, request.newest_first, request.limit);
         if let Some(scope) = &scope {
             transfers.retain(|transfer| scope.allows_transfer(transfer));
         }
@@ -202,12 +206,12 @@ impl Gateway {
     pub(crate) async fn search_accounts(
         &self,
         mut request: wire::AccountSearch,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::FoundAccounts, ServeError> {
         Self::set_audit_subject(|| describe_account_search(&request));
         let scope = self.read_scope(Operation::Search);
         if let Some(scope) = &scope {
-            request.ledger = scope.range(request.ledger)?;
+            request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
         let (search, _period) = search::account_search(&request).map_err(ServeError::Rejected)?;
@@ -219,7 +223,7 @@ impl Gateway {
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
         let directory = self.context().router.directory();
         let customer_shard =
-            request.customer.and_then(|customer| directory.shard_of(Owner(customer).slot()?));
+            request.customer.and_then(|customer| directory.shard_of(OwningCustomer(customer).slot()?));
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
         for (shard, response) in self.query_each_shard(customer_shard, query_for_shard, call).await? {
@@ -241,7 +245,9 @@ impl Gateway {
         for mut parts in bank_accounts.into_values() {
             parts.sort_by_key(|(position, _, _)| *position);
             let Some((position, first, is_within)) = parts.first().copied() else { continue };
-            let total = parts[1..].iter().try_fold(first, |total, (_, part, _)| sum(&total, part))?;
+            let total = parts[1..]
+                .iter()
+                .try_fold(first, |total, (_, part, _)| sum_bank_account_parts(&total, part))?;
             let account = records::account(&total).map_err(|_| malformed_response())?;
             let is_after_cursor =
                 last.is_none_or(|last| if request.newest_first { position < last } else { position > last });
@@ -249,7 +255,7 @@ impl Gateway {
                 found.push((position, total));
             }
         }
-        let (mut accounts, next) = page(found, request.newest_first, request.limit);
+        let (mut accounts, next) = paginate_results(found, request.newest_first, request.limit);
         if let Some(scope) = &scope {
             accounts.retain(|account| scope.allows(account.ledger, 0));
         }
@@ -259,10 +265,10 @@ impl Gateway {
     pub(crate) async fn turnover(
         &self,
         mut request: wire::TurnoverRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Turnovers, ServeError> {
         if let Some(scope) = self.read_scope(Operation::ReadSums) {
-            request.ledger = scope.ledger(request.ledger)?;
+            request.ledger = scope.resolve_ledger_filter(request.ledger)?;
         }
         if let Some(account) = request.account_id.map(|id| records::wide(Some(id))) {
             Self::set_audit_subject(|| format!("account {account}"));
@@ -304,15 +310,15 @@ impl Gateway {
     pub(crate) async fn export(
         &self,
         mut request: wire::ExportRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::ExportPage, ServeError> {
         Self::set_audit_subject(|| format!("an export of ledgers {:?}", request.ledgers));
         if let Some(scope) = self.read_scope(Operation::Export) {
             for ledger in &request.ledgers {
-                scope.ledger(Some(*ledger))?;
+                scope.resolve_ledger_filter(Some(*ledger))?;
             }
             if request.ledgers.is_empty() {
-                request.ledgers.extend(scope.ledger(None)?);
+                request.ledgers.extend(scope.resolve_ledger_filter(None)?);
             }
             scope.require_all_products(&request.ledgers)?;
         }
@@ -359,7 +365,7 @@ impl Gateway {
 
     /// Returns an identity derived from the cluster and the shard. It is the same on all replicas, even after
     /// one is replaced.
-    fn identity(&self, shard: u32) -> u64 {
+    fn shard_identity(&self, shard: u32) -> u64 {
         let mut hasher = Sha256::new();
         hasher.update(b"fen shard 1");
         hasher.update(self.context().cluster_id());
@@ -368,10 +374,10 @@ impl Gateway {
         u64::from_be_bytes([hash[0], hash[1], hash[2], hash[3], hash[4], hash[5], hash[6], hash[7]])
     }
 
-    pub(crate) async fn heads(
+    pub(crate) async fn fetch_history_heads(
         &self,
         request: wire::HeadsRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Heads, ServeError> {
         let query = ShardQuery::Head(request);
         let groups = match request.shard {
@@ -386,7 +392,7 @@ impl Gateway {
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
             head.ledgers.retain(|totals| scope.as_ref().is_none_or(|scope| scope.allows(totals.ledger, 0)));
-            heads.push(wire::Head { identity: self.identity(head.shard), ..head });
+            heads.push(wire::Head { identity: self.shard_identity(head.shard), ..head });
         }
         Ok(wire::Heads { heads })
     }
@@ -394,7 +400,7 @@ impl Gateway {
     pub(crate) async fn prove_inclusion(
         &self,
         request: wire::InclusionRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::InclusionReply, ServeError> {
         let group = self.known_shard(request.shard)?;
         let ids = wire::Ids { ids: request.transfer_id.into_iter().collect() };
@@ -417,7 +423,7 @@ impl Gateway {
     pub(crate) async fn prove_consistency(
         &self,
         request: wire::ConsistencyRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::ConsistencyReply, ServeError> {
         let group = self.known_shard(request.shard)?;
         peer_request::decode_message(self.read_shard(group, &ShardQuery::Consistency(request), call).await?)
@@ -425,7 +431,11 @@ impl Gateway {
     }
 
     /// Has every replica of every shard archive its old segments.
-    pub(super) async fn archive(&self, query: &ShardQuery, call: &Call) -> wire::ArchiveReply {
+    pub(super) async fn archive_old_segments(
+        &self,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> wire::ArchiveReply {
         let directory = self.context().router.directory();
         let replicas = directory.shards.iter().flat_map(|shard| {
             shard.holders.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))
@@ -452,7 +462,7 @@ service! {
         search_accounts(AccountSearch) -> FoundAccounts: |gateway, request, call| gateway.search_accounts(request, call);
         get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.turnover(request, call), as search::turnovers_message;
         export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.export(request, call);
-        get_heads(HeadsRequest) -> Heads: |gateway, request, call| gateway.heads(request, call);
+        get_heads(HeadsRequest) -> Heads: |gateway, request, call| gateway.fetch_history_heads(request, call);
         prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, request, call| gateway.prove_inclusion(request, call);
         prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, request, call| gateway.prove_consistency(request, call);
     }
@@ -483,7 +493,7 @@ mod tests {
                 let page = timestamps.into_iter().filter(is_included).take(usize::try_from(limit).unwrap());
                 found.extend(page.map(|timestamp| (SearchCursor { timestamp, shard }, (timestamp, shard))));
             }
-            let (page, next) = page(found, newest_first, limit);
+            let (page, next) = paginate_results(found, newest_first, limit);
             all.extend(page);
             if next.is_empty() {
                 return all;

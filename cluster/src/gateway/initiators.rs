@@ -2,9 +2,9 @@
 //! callers.
 
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
-use crate::node::router::gather::Responses;
+use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use fen_access::Operation;
 use fen_api::wire;
@@ -18,7 +18,7 @@ fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
         let reason = format!("{} ids; the maximum per call is {EVENTS_MAX}", ids.len());
         return Err(ServeError::Rejected(reason));
     }
-    Ok(super::execute::ids(ids.iter().copied()))
+    Ok(super::execute::to_wire_ids(ids.iter().copied()))
 }
 
 impl Gateway {
@@ -27,7 +27,7 @@ impl Gateway {
     pub(crate) async fn transfer_initiators(
         &self,
         ids: &[u128],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
         let responses = self.query_reachable(&ShardQuery::AskedBy(ids.clone()), call).await?;
@@ -64,7 +64,7 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
         mut names: InitiatorNames,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
         let named = ids.ids.iter().zip(&names).filter(|(_, name)| name.is_some());
         let named = wire::Ids { ids: named.map(|(id, _)| *id).collect() };
@@ -89,7 +89,7 @@ impl Gateway {
     pub(super) async fn account_initiators(
         &self,
         ids: &[u128],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));
@@ -106,7 +106,7 @@ impl Gateway {
 }
 
 /// Merges the names that several shards report for the same `count` ids.
-fn merge_initiators(count: usize, responses: Responses) -> Result<InitiatorNames, ServeError> {
+fn merge_initiators(count: usize, responses: ShardResponses) -> Result<InitiatorNames, ServeError> {
     let mut names: InitiatorNames = vec![None; count];
     for (_group, response) in responses {
         let part: InitiatorNames = serde_json::from_slice(&response).map_err(|_| malformed_response())?;

@@ -1,6 +1,6 @@
 //! The `Ledger` gRPC service. It only converts messages; the logic is implemented in other modules.
 
-use super::{Call, ExecuteError, Gateway, malformed_response, status};
+use super::{CallContext, ExecuteError, Gateway, malformed_response, to_grpc_status};
 use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
@@ -13,12 +13,12 @@ use zerocopy::IntoBytes;
 
 type RpcReply<T> = Result<Response<T>, Status>;
 
-fn results(bytes: &[u8]) -> Result<Vec<PackedResult>, Status> {
-    records::unpack_results(bytes).ok_or_else(|| status(malformed_response()))
+fn decode_packed_results(bytes: &[u8]) -> Result<Vec<PackedResult>, Status> {
+    records::unpack_results(bytes).ok_or_else(|| to_grpc_status(malformed_response()))
 }
 
 /// Packs messages into records. An error includes the index of the invalid message.
-fn buffer<M, R: IntoBytes + zerocopy::Immutable>(
+fn pack_messages<M, R: IntoBytes + zerocopy::Immutable>(
     messages: &[M],
     name: &str,
     record: impl Fn(&M) -> Result<R, String>,
@@ -54,26 +54,26 @@ service! {
         &self,
         request: Request<wire::CreateAccountsRequest>,
     ) -> RpcReply<wire::Results> {
-        let call = Call::from_metadata(request.metadata());
-        let records = buffer(&request.into_inner().accounts, "accounts", records::account)?;
+        let call = CallContext::from_metadata(request.metadata());
+        let records = pack_messages(&request.into_inner().accounts, "accounts", records::account)?;
         let (reply_bytes, leader) =
-            self.submit_records(kind::CREATE_ACCOUNTS, records, &call).await.map_err(status)?;
-        Ok(self.response(records::account_results(&results(&reply_bytes)?), leader))
+            self.submit_records(kind::CREATE_ACCOUNTS, records, &call).await.map_err(to_grpc_status)?;
+        Ok(self.response_with_leader_hint(records::account_results(&decode_packed_results(&reply_bytes)?), leader))
     }
 
     async fn create_transfers(
         &self,
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::Results> {
-        let call = Call::from_metadata(request.metadata());
-        let records = buffer(&request.into_inner().transfers, "transfers", records::transfer)?;
+        let call = CallContext::from_metadata(request.metadata());
+        let records = pack_messages(&request.into_inner().transfers, "transfers", records::transfer)?;
         let (reply_bytes, leader) =
-            self.submit_records(kind::CREATE_TRANSFERS, records, &call).await.map_err(status)?;
-        Ok(self.response(records::transfer_results(&results(&reply_bytes)?), leader))
+            self.submit_records(kind::CREATE_TRANSFERS, records, &call).await.map_err(to_grpc_status)?;
+        Ok(self.response_with_leader_hint(records::transfer_results(&decode_packed_results(&reply_bytes)?), leader))
     }
 
     async fn submit(&self, request: Request<wire::PackedBatch>) -> RpcReply<wire::PackedResults> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let batch = request.into_inner();
         let kind_number = match batch.kind() {
             wire::RecordKind::Accounts => kind::CREATE_ACCOUNTS,
@@ -83,63 +83,63 @@ service! {
             }
         };
         let (results, leader) =
-            self.submit_records(kind_number, batch.records, &call).await.map_err(status)?;
-        Ok(self.response(wire::PackedResults { results }, leader))
+            self.submit_records(kind_number, batch.records, &call).await.map_err(to_grpc_status)?;
+        Ok(self.response_with_leader_hint(wire::PackedResults { results }, leader))
     }
 
     async fn create_transfers_with_balances(
         &self,
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::Receipts> {
-        let call = Call::from_metadata(request.metadata());
-        let records = buffer(&request.into_inner().transfers, "transfers", records::transfer)?;
-        let receipts = self.submit_with_receipts(records, &call).await.map_err(status)?;
+        let call = CallContext::from_metadata(request.metadata());
+        let records = pack_messages(&request.into_inner().transfers, "transfers", records::transfer)?;
+        let receipts = self.submit_with_receipts(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(receipts))
     }
 
     async fn open_accounts(&self, request: Request<wire::OpenAccountsRequest>) -> RpcReply<wire::Openings> {
-        let call = Call::from_metadata(request.metadata());
-        let records = buffer(&request.into_inner().openings, "openings", records::opening)?;
-        let openings = self.submit_openings(records, &call).await.map_err(status)?;
+        let call = CallContext::from_metadata(request.metadata());
+        let records = pack_messages(&request.into_inner().openings, "openings", records::opening)?;
+        let openings = self.submit_openings(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(openings))
     }
 
     async fn set_limits(&self, request: Request<wire::SetLimitsRequest>) -> RpcReply<wire::Results> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let change = |change: &wire::LimitChange| Ok(records::limit_change(change));
-        let records = buffer(&request.into_inner().changes, "changes", change)?;
-        let results = self.submit_limits(records, &call).await.map_err(status)?;
+        let records = pack_messages(&request.into_inner().changes, "changes", change)?;
+        let results = self.submit_limits(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }
 
     async fn end_chains(&self, request: Request<wire::EndChainsRequest>) -> RpcReply<wire::ChainResults> {
-        let call = Call::from_metadata(request.metadata());
-        let records = buffer(&request.into_inner().ends, "ends", records::chain_end)?;
-        let results = self.submit_chain_ends(records, &call).await.map_err(status)?;
+        let call = CallContext::from_metadata(request.metadata());
+        let records = pack_messages(&request.into_inner().ends, "ends", records::chain_end)?;
+        let results = self.submit_chain_ends(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }
 
     async fn get_position(&self, request: Request<wire::PositionRequest>) -> RpcReply<wire::Position> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let ids = wire::Ids { ids: vec![request.into_inner().account_id.unwrap_or_default()] };
-        let positions = Self::lookup_positions(self, &ids, &call).await.map_err(status)?;
+        let positions = Self::lookup_positions(self, &ids, &call).await.map_err(to_grpc_status)?;
         Ok(Self::read_response(positions.found.into_iter().next().unwrap_or_default(), &call))
     }
 
     async fn loans(&self, request: Request<wire::LoanBatch>) -> RpcReply<wire::LoanReply> {
-        let call = Call::from_metadata(request.metadata());
-        let reply = Self::loans(self, &request.into_inner().command, &call).await.map_err(status)?;
+        let call = CallContext::from_metadata(request.metadata());
+        let reply = Self::execute_loan_command(self, &request.into_inner().command, &call).await.map_err(to_grpc_status)?;
         Ok(self.write_response(reply, &call))
     }
 
     async fn execute(&self, request: Request<wire::Command>) -> RpcReply<wire::CommandReply> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         match Self::execute(self, &request.into_inner().json, &call).await {
             Ok(json) => Ok(self.write_response(wire::CommandReply { json }, &call)),
             Err(ExecuteError::Invalid(invalid)) => {
                 Err(Status::invalid_argument(format!("{}: {}", invalid.field, invalid.reason)))
             }
-            Err(ExecuteError::Serve(error)) => Err(status(error)),
+            Err(ExecuteError::Serve(error)) => Err(to_grpc_status(error)),
         }
     }
 
@@ -147,9 +147,9 @@ service! {
         &self,
         request: Request<wire::LoanStatementRequest>,
     ) -> RpcReply<wire::LoanStatement> {
-        let call = Call::from_metadata(request.metadata());
+        let call = CallContext::from_metadata(request.metadata());
         let query = request.into_inner();
-        let statement = self.loan_statement(query, &call).await.map_err(status)?;
+        let statement = self.loan_statement(query, &call).await.map_err(to_grpc_status)?;
         let not_found = || Status::not_found(format!("loan {} does not exist", records::wide(query.loan_id)));
         Ok(Self::read_response(statement.ok_or_else(not_found)?, &call))
     }
@@ -157,9 +157,9 @@ service! {
     type FeedStream = Pin<Box<dyn Stream<Item = Result<wire::FeedPage, Status>> + Send>>;
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {
-        let statement = Self::feed(self, &request.into_inner()).map_err(status)?;
+        let statement = Self::start_change_feed(self, &request.into_inner()).map_err(to_grpc_status)?;
         let pages = stream::unfold(statement, |mut statement| async {
-            let page = statement.recv().await?.map_err(status);
+            let page = statement.recv().await?.map_err(to_grpc_status);
             Some((page, statement))
         });
         Ok(Response::new(Box::pin(pages)))

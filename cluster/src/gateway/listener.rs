@@ -12,10 +12,10 @@ mod grpc_health;
 mod load_shedding;
 mod overload;
 
-use super::outcome::{UNKNOWN, outcome};
+use super::outcome::{UNKNOWN_CALL_LABEL, call_outcome_label};
 use crate::config::{ClientLimits, Config};
 use crate::error::NodeError;
-use crate::gateway::console::{ListenerKind, NodeHost};
+use crate::gateway::console::{ListenerKind, NodeConsoleHost};
 use crate::gateway::{Gateway, admission, metrics_page, rest};
 use crate::node::{NodeContext, readiness};
 use crate::traces;
@@ -72,7 +72,7 @@ impl GatewayListener {
         failed: watch::Receiver<Option<String>>,
         credentials: Option<Credentials>,
     ) -> Result<Self, NodeError> {
-        metrics_page::install();
+        metrics_page::install_metrics_recorder();
         let (shutdown_sender, shutdown) = watch::channel(());
         let listener = fen_net::listen_on(config.client_address).await?;
         let address = listener.local_addr()?;
@@ -97,16 +97,21 @@ impl GatewayListener {
         let services =
             grpc.into_axum_router().merge(rest::routes(gateway.clone())).merge(monitoring.clone().routes());
         let services = services.fallback(rest::not_found);
-        let services = services.layer(middleware::from_fn_with_state(gateway.clone(), admission::admit));
+        let services = services
+            .layer(middleware::from_fn_with_state(gateway.clone(), admission::authorise_and_forward_call));
         let services = services.layer(middleware::map_response(add_default_code));
         let console_routes =
             ConsoleRoutes { context: gateway.context(), services: services.clone(), names: names.clone() };
         let is_secure = tls_acceptor.is_some();
-        let host: Arc<dyn fen_console::Host> =
-            Arc::new(NodeHost::new(gateway.context(), services.clone(), ListenerKind::Clients { is_secure }));
+        let host: Arc<dyn fen_console::Host> = Arc::new(NodeConsoleHost::new(
+            gateway.context(),
+            services.clone(),
+            ListenerKind::Clients { is_secure },
+        ));
         let services = services.layer(axum::Extension(host));
         let router = services.merge(console_routes.for_listener(ListenerKind::Clients { is_secure }));
-        let origin_check = middleware::from_fn_with_state(names.clone(), cross_site::check);
+        let origin_check =
+            middleware::from_fn_with_state(names.clone(), cross_site::reject_cross_site_requests);
         let router = router.layer(origin_check).layer(middleware::from_fn(record_call_metrics));
         let (limiter, timeouts) = (ClientLimiter::new(&config.clients), ClientTimeouts::default());
         let acceptor = ClientListener {
@@ -140,7 +145,9 @@ impl GatewayListener {
         if let Some(watch_address) = config.watch_address {
             let listener = fen_net::listen_on(watch_address).await?;
             let shutdown_signal = wait_for_shutdown(shutdown);
-            let router = monitoring.routes().layer(middleware::from_fn_with_state(names, cross_site::check));
+            let router = monitoring
+                .routes()
+                .layer(middleware::from_fn_with_state(names, cross_site::reject_cross_site_requests));
             tasks.push(tokio::spawn(async move {
                 let router = axum::serve(listener, router).with_graceful_shutdown(shutdown_signal);
                 if let Err(error) = router.await {
@@ -176,14 +183,15 @@ impl ConsoleRoutes {
     fn for_listener(&self, listener_kind: ListenerKind) -> Router {
         // Count the console's internal calls under their own names, in addition to its pages.
         let services = self.services.clone().layer(middleware::from_fn(record_call_metrics));
-        let host = NodeHost::new(self.context.clone(), services, listener_kind);
+        let host = NodeConsoleHost::new(self.context.clone(), services, listener_kind);
         let router = fen_console::routes(Arc::new(host), self.context.logins.clone());
         router.route("/", get(redirect_to_console))
     }
 
     /// Returns routes for the console only, for a listener whose connections carry no identity.
     fn for_browsers(&self) -> Router {
-        let origin_check = middleware::from_fn_with_state(self.names.clone(), cross_site::check);
+        let origin_check =
+            middleware::from_fn_with_state(self.names.clone(), cross_site::reject_cross_site_requests);
         self.for_listener(ListenerKind::Browsers)
             .layer(origin_check)
             .layer(middleware::from_fn(record_call_metrics))
@@ -221,9 +229,13 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
     let call = grpc_method.or(rest_route).unwrap_or("other").to_owned();
     let span = traces::call_span(&call, request.headers());
     let response = next.run(request).instrument(span.clone()).await;
-    let outcome = outcome(&response);
+    let outcome = call_outcome_label(&response);
     traces::record_outcome(&span, outcome);
-    metrics_page::count_call(if outcome == UNKNOWN { "other".to_owned() } else { call }, started, outcome);
+    metrics_page::count_call(
+        if outcome == UNKNOWN_CALL_LABEL { "other".to_owned() } else { call },
+        started,
+        outcome,
+    );
     response
 }
 
@@ -255,7 +267,10 @@ impl MonitoringEndpoints {
     fn routes(self) -> Router {
         let (metrics, health, readiness) = (self.clone(), self.clone(), self);
         Router::new()
-            .route("/metrics", get(move || async move { metrics_page::rendered(&metrics.context).await }))
+            .route(
+                "/metrics",
+                get(move || async move { metrics_page::render_prometheus_metrics(&metrics.context).await }),
+            )
             .route("/healthz", get(move || async move { health.health() }))
             .route("/readyz", get(move || async move { readiness.readiness().await }))
     }
@@ -270,7 +285,7 @@ impl MonitoringEndpoints {
 
     /// Reports whether the node should receive traffic.
     async fn readiness(&self) -> Response {
-        let reasons = readiness::not_ready(&self.context).await;
+        let reasons = readiness::not_ready_reasons(&self.context).await;
         if reasons.is_empty() {
             return "ready\n".into_response();
         }

@@ -1,17 +1,17 @@
 //! Loans across all shards. Loan commands are routed to the loan's shard. Products and closed days go through
 //! the cluster directory, so that shards added later receive them too.
 
-use super::locate::{Wanted, locates_by_home, uncontested_runs};
-use super::{Call, Gateway, malformed_response, not_bootstrapped};
+use super::locate::{IdWithShardHint, locates_by_home, split_at_id_conflicts};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
 use crate::clock::ProposalClock as _;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
-use crate::node::router::gather::Responses;
+use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::new_ids::{IdKind, Owner, created_by_loan_event, opened_loan};
+use crate::shard::new_ids::{IdKind, OwningCustomer, created_by_loan_event, opened_loan};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
@@ -33,13 +33,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The status that a shard returns when another caller has completed its day-end.
-const CLOSED_ALREADY: LoanStatus = LoanStatus::DayAlreadyClosed;
+const DAY_ALREADY_CLOSED_STATUS: LoanStatus = LoanStatus::DayAlreadyClosed;
 
 impl Gateway {
     /// Executes one encoded loan command.
-    pub(super) async fn loans(&self, command: &[u8], call: &Call) -> Result<wire::LoanReply, ServeError> {
+    pub(super) async fn execute_loan_command(
+        &self,
+        command: &[u8],
+        call: &CallContext,
+    ) -> Result<wire::LoanReply, ServeError> {
         if AgreementCommand::is_one(command) {
-            let results = self.agreements(command, call).await?;
+            let results = self.execute_agreement_command(command, call).await?;
             return Ok(wire::LoanReply { results, day_end: None });
         }
         match LoanCommand::decode(command).map_err(ServeError::Rejected)? {
@@ -63,7 +67,7 @@ impl Gateway {
     pub(super) async fn put_product(
         &self,
         product: &Product,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         let result_of = |name: &str| wire::Result {
             timestamp: 0,
@@ -114,7 +118,7 @@ impl Gateway {
     pub(super) async fn directory_supporting(
         &self,
         needs: Behaviour,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Arc<Directory>, ServeError> {
         let router = &self.context.router;
         let cached = router.directory();
@@ -135,7 +139,7 @@ impl Gateway {
     pub(super) async fn is_behaviour_active(
         &self,
         behaviour: Behaviour,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<bool, ServeError> {
         let router = &self.context.router;
         Ok(router.directory().behaviour >= behaviour.get()
@@ -146,7 +150,7 @@ impl Gateway {
     pub(super) async fn submit_loan_commands(
         &self,
         orders: Vec<LoanOrder>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let content = CommandContent::Orders(&orders);
         self.authorize_and_run(content, call, || self.submit_authorized_loan_events(&orders, call)).await
@@ -155,10 +159,11 @@ impl Gateway {
     async fn submit_authorized_loan_events(
         &self,
         orders: &[LoanOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = self.context.router.directory().shards.len() > 1;
-        let runs = if is_sharded { uncontested_runs(orders, created_by_loan_event) } else { vec![orders] };
+        let runs =
+            if is_sharded { split_at_id_conflicts(orders, created_by_loan_event) } else { vec![orders] };
         let mut results = Vec::with_capacity(orders.len());
         for run in runs {
             let routed = self.shards_for(run, call).await?.into_iter().zip(run.iter().cloned()).collect();
@@ -176,7 +181,7 @@ impl Gateway {
         let mut cache = self.locations.locked();
         for (order, result) in orders.iter().zip(results) {
             // A further draw need not name the borrower.
-            if let Some(loan) = created_by_loan_event(order).filter(|loan| loan.owner != Owner::BANK)
+            if let Some(loan) = created_by_loan_event(order).filter(|loan| loan.owner != OwningCustomer::BANK)
                 && result.name == LoanStatus::Created.name()
             {
                 cache.insert(loan);
@@ -189,7 +194,7 @@ impl Gateway {
     pub(super) async fn shards_for(
         &self,
         orders: &[LoanOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
         let directory = self.directory_supporting(required, call).await?;
@@ -212,7 +217,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         first: Option<BusinessDate>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let (Some(first), None, true) = (first, directory.closed_through, directory.shards.len() > 1) else {
             return Ok(());
@@ -227,7 +232,7 @@ impl Gateway {
     pub(super) async fn shards_with_loans(
         &self,
         orders: &[LoanOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.context.router.directory();
         if !locates_by_home(&directory) {
@@ -244,7 +249,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         orders: &[LoanOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let call = &call.leaders_only();
         let account_shard = |order: &LoanOrder| match home::home(order.act.account()?) {
@@ -256,9 +261,9 @@ impl Gateway {
         let wanted = |order: &LoanOrder| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan(order).is_none()))
         };
-        let wanted: Vec<Wanted> = with_loan.map(wanted).collect();
+        let wanted: Vec<IdWithShardHint> = with_loan.map(wanted).collect();
         let loans = if locates_by_home(directory) {
-            self.locate(directory, IdKind::Loan, wanted, call).await?
+            self.locate_owning_shards(directory, IdKind::Loan, wanted, call).await?
         } else {
             self.search_loans_and_events(wanted.into_iter().map(|(id, _)| id).collect(), call).await?
         };
@@ -270,7 +275,7 @@ impl Gateway {
             let existing = loans.get(&order.loan_id).or_else(|| events.get(&bare_event(order)?)).copied();
             let opening_shard = || opened.get(&order.loan_id).copied();
             let fallback = || match opened_loan(order) {
-                Some(_) => directory.shard_of_owner(Owner::BANK),
+                Some(_) => directory.shard_of_owner(OwningCustomer::BANK),
                 None => directory.home_shard_of(order.loan_id),
             };
             let group =
@@ -287,14 +292,14 @@ impl Gateway {
     async fn search_loans_and_events(
         &self,
         ids: BTreeSet<u128>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let query = ShardQuery::LoansHere(super::execute::ids(ids.iter().copied()));
+        let query = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
         let has_all =
-            |responses: &Responses| shards_by_id(responses).is_ok_and(|found| found.len() == ids.len());
+            |responses: &ShardResponses| shards_by_id(responses).is_ok_and(|found| found.len() == ids.len());
         shards_by_id(&self.query_until_certain(&query, &has_all, call).await?)
     }
 
@@ -303,7 +308,7 @@ impl Gateway {
         &self,
         through: BusinessDate,
         loans_max: u32,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::DayEnd, ServeError> {
         let mut directory = self.context.router.directory();
         if !directory.is_initialised() {
@@ -313,7 +318,7 @@ impl Gateway {
         if is_new {
             self.context
                 .router
-                .change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
+                .submit_directory_change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
                 .await?;
         }
         let body = Bytes::from(LoanCommand::DayEnd { through, loans_max }.encode());
@@ -344,7 +349,7 @@ impl Gateway {
         let outcome = steps.iter().find(is_created).or(steps.first()).ok_or_else(malformed_response)?;
         let mut result = outcome.result.clone();
         if let Some(outcome) =
-            result.as_mut().filter(|outcome| is_new && outcome.name == CLOSED_ALREADY.name())
+            result.as_mut().filter(|outcome| is_new && outcome.name == DAY_ALREADY_CLOSED_STATUS.name())
         {
             // This call closed the day, even if other callers did part of the work.
             outcome.status = u32::from(LoanStatus::Created.number());
@@ -362,7 +367,7 @@ impl Gateway {
     pub(super) async fn day_end(
         &self,
         through: BusinessDate,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::DayEnd, ServeError> {
         let mut first: Option<wire::Result> = None;
         let mut loans = 0;
@@ -382,7 +387,7 @@ impl Gateway {
 }
 
 /// Decodes the responses to a [`ShardQuery::LoansHere`].
-fn shards_by_id(responses: &Responses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
+fn shards_by_id(responses: &ShardResponses) -> Result<BTreeMap<u128, GroupId>, ServeError> {
     let mut shards = BTreeMap::new();
     for (group, response) in responses {
         let found: wire::Ids =

@@ -11,13 +11,13 @@
 //! The search ends as soon as every id is found or is certain to be unused. An object on a healthy shard is
 //! therefore found while its home shard is down.
 
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::node::router::gather::all_parts;
+use crate::node::router::gather::require_all_parts;
 use crate::peer_request::ShardQuery;
-use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdListing, Presence, Purpose};
-use crate::shard::new_ids::{IdKind, OwnedId, Owner};
+use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdListing, IdPresence, IdQueryPurpose};
+use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
 use fen_book::EVENTS_MAX;
 use fen_raft::GroupId;
 use futures_util::StreamExt;
@@ -26,10 +26,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::time::Instant;
 
 /// An id, and the shard that probably has its object if that is not the id's home.
-pub(super) type Wanted = (u128, Option<GroupId>);
+pub(super) type IdWithShardHint = (u128, Option<GroupId>);
 
 /// The state of a search for several ids.
-struct Search<'a> {
+struct IdLocationSearch<'a> {
     directory: &'a Directory,
     /// The undecided ids, each with the shard that its forwarding record names, once that is known.
     open: BTreeMap<u128, Option<GroupId>>,
@@ -41,18 +41,18 @@ struct Search<'a> {
     unsent: BTreeMap<GroupId, Vec<u128>>,
 }
 
-impl<'a> Search<'a> {
-    fn new(directory: &'a Directory, wanted: Vec<Wanted>) -> Self {
+impl<'a> IdLocationSearch<'a> {
+    fn new(directory: &'a Directory, wanted: Vec<IdWithShardHint>) -> Self {
         let (open, found, queried, denied, unsent) = Default::default();
         let mut search = Self { directory, open, found, queried, denied, unsent };
         for (id, likely) in wanted {
             search.open.insert(id, None);
-            search.query(id, likely.unwrap_or_else(|| directory.home_shard_of(id)));
+            search.enqueue_query(id, likely.unwrap_or_else(|| directory.home_shard_of(id)));
         }
         search
     }
 
-    fn query(&mut self, id: u128, group: GroupId) {
+    fn enqueue_query(&mut self, id: u128, group: GroupId) {
         if self.queried.insert((id, group)) {
             self.unsent.entry(group).or_default().push(id);
         }
@@ -61,25 +61,25 @@ impl<'a> Search<'a> {
     fn query_all_shards(&mut self, id: u128) {
         let directory = self.directory;
         for shard in &directory.shards {
-            self.query(id, GroupId(shard.group));
+            self.enqueue_query(id, GroupId(shard.group));
         }
     }
 
     /// Extends the search for all undecided ids to all shards.
-    fn widen(&mut self) {
+    fn widen_to_all_shards(&mut self) {
         for id in self.open.keys().copied().collect::<Vec<_>>() {
             self.query_all_shards(id);
         }
     }
 
-    fn record(&mut self, group: GroupId, listing: &IdListing) {
+    fn record_listing(&mut self, group: GroupId, listing: &IdListing) {
         let is_current = self.directory.agrees_with(group, listing);
         for entry in &listing.entries {
             let id = entry.object.id;
             if !self.open.contains_key(&id) {
                 continue;
             }
-            if entry.code == Presence::Here {
+            if entry.code == IdPresence::Here {
                 self.open.remove(&id);
                 self.found.push(entry.object);
             } else if !is_current {
@@ -92,16 +92,16 @@ impl<'a> Search<'a> {
 
     /// Records that a shard does not have an object, and plans the next query. Returns whether the id is certain
     /// to be unused.
-    fn record_denial(&mut self, group: GroupId, entry: &IdEntry<Presence>, stage: BackfillStage) -> bool {
+    fn record_denial(&mut self, group: GroupId, entry: &IdEntry<IdPresence>, stage: BackfillStage) -> bool {
         let (id, directory) = (entry.object.id, self.directory);
         self.denied.insert((id, group));
         let home = directory.home_shard_of(id);
         if group != home {
-            self.query(id, home);
-        } else if entry.code == Presence::Forwarded {
+            self.enqueue_query(id, home);
+        } else if entry.code == IdPresence::Forwarded {
             let named = directory.shard_of_owner(entry.object.owner);
             self.open.insert(id, Some(named));
-            self.query(id, named);
+            self.enqueue_query(id, named);
         } else if stage == BackfillStage::Complete {
             return true;
         } else {
@@ -115,12 +115,12 @@ impl<'a> Search<'a> {
 
 impl Gateway {
     /// Returns the shard of each object that exists. The cluster must support forwarding records.
-    pub(super) async fn locate(
+    pub(super) async fn locate_owning_shards(
         &self,
         directory: &Directory,
         kind: IdKind,
-        mut wanted: Vec<Wanted>,
-        call: &Call,
+        mut wanted: Vec<IdWithShardHint>,
+        call: &CallContext,
     ) -> Result<BTreeMap<u128, GroupId>, ServeError> {
         let mut shards = BTreeMap::new();
         {
@@ -134,7 +134,7 @@ impl Gateway {
         if wanted.is_empty() {
             return Ok(shards);
         }
-        let found = Box::pin(self.run_search(Search::new(directory, wanted), kind, call)).await?;
+        let found = Box::pin(self.run_search(IdLocationSearch::new(directory, wanted), kind, call)).await?;
         let mut cache = self.locations.locked();
         for object in found {
             cache.insert(object);
@@ -145,9 +145,9 @@ impl Gateway {
 
     async fn run_search(
         &self,
-        mut search: Search<'_>,
+        mut search: IdLocationSearch<'_>,
         kind: IdKind,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<OwnedId>, ServeError> {
         let slow_shards = self.context.router.slow_shards();
         let (mut pending, mut errors) = (FuturesUnordered::new(), BTreeMap::new());
@@ -168,7 +168,7 @@ impl Gateway {
             match next {
                 None => {
                     is_widened = true;
-                    search.widen();
+                    search.widen_to_all_shards();
                 }
                 Some(Some((group, result))) => {
                     if let Some(index) = waiting.iter().position(|(other, _)| *other == group) {
@@ -177,16 +177,18 @@ impl Gateway {
                     match result {
                         Ok(listing) => {
                             slow_shards.record_response(group);
-                            search.record(group, &listing);
+                            search.record_listing(group, &listing);
                         }
                         Err(error) => {
                             errors.insert(group, Err::<(), ServeError>(error));
-                            search.widen();
+                            search.widen_to_all_shards();
                         }
                     }
                 }
                 // Without an error, a split is in progress, and the retry will know the new shard.
-                Some(None) => return all_parts(errors.into_values().collect()).and(Err(ServeError::Busy)),
+                Some(None) => {
+                    return require_all_parts(errors.into_values().collect()).and(Err(ServeError::Busy));
+                }
             }
         }
         for (group, due) in waiting {
@@ -201,7 +203,7 @@ impl Gateway {
         &self,
         group: GroupId,
         query: ShardQuery,
-        call: &Call,
+        call: &CallContext,
     ) -> (GroupId, Result<IdListing, ServeError>) {
         let response = self.read_shard(group, &query, call).await;
         (group, response.and_then(|response| IdListing::decode(&response).ok_or_else(malformed_response)))
@@ -212,34 +214,36 @@ impl Gateway {
         &self,
         kind: IdKind,
         id: u128,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.context.router.directory();
         if !locates_by_home(&directory) {
             return self.home_shards(u128::MAX);
         }
-        Ok(self.locate(&directory, kind, vec![(id, None)], call).await?.into_values().collect())
+        Ok(self.locate_owning_shards(&directory, kind, vec![(id, None)], call).await?.into_values().collect())
     }
 }
 
-/// Returns whether [`Gateway::locate`] is both possible and necessary.
+/// Returns whether [`Gateway::locate_owning_shards`] is both possible and necessary.
 pub(super) fn locates_by_home(directory: &Directory) -> bool {
     directory.shards.len() > 1 && directory.forwards_ids()
 }
 
 fn locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
-    let entry = |id: &u128| IdEntry::new(OwnedId { kind, id: *id, owner: Owner::BANK }, Purpose::Locate);
+    let entry = |id: &u128| {
+        IdEntry::new(OwnedId { kind, id: *id, owner: OwningCustomer::BANK }, IdQueryPurpose::Locate)
+    };
     ShardQuery::LocateIds(id_entries::encode(&ids.iter().map(entry).collect::<Vec<_>>()))
 }
 
 /// Splits operations into consecutive runs in which no id is created for two different slots. A forwarding
 /// record names one slot, and the second attempt must see the outcome of the first, as on a single ledger.
-pub(super) fn uncontested_runs<T, I: IntoIterator<Item = OwnedId>>(
+pub(super) fn split_at_id_conflicts<T, I: IntoIterator<Item = OwnedId>>(
     operations: &[T],
     created_by: impl Fn(&T) -> I,
 ) -> Vec<&[T]> {
     let (mut runs, mut start) = (Vec::new(), 0);
-    let mut owners: BTreeMap<(IdKind, u128), Owner> = BTreeMap::new();
+    let mut owners: BTreeMap<(IdKind, u128), OwningCustomer> = BTreeMap::new();
     for (index, operation) in operations.iter().enumerate() {
         let is_contested = |object: OwnedId| {
             owners.get(&(object.kind, object.id)).is_some_and(|owner| !owner.shares_slot(object.owner))

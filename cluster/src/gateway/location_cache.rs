@@ -3,7 +3,7 @@
 //! An object never changes its owner, and the cluster directory maps the owner to a shard, so an entry stays
 //! valid through splits. Only objects that exist are cached.
 
-use crate::shard::new_ids::{IdKind, OwnedId, Owner};
+use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,27 +11,27 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const GENERATION_ENTRIES_MAX: usize = 200_000;
 
 /// The id is stored as bytes because the alignment of `u128` would make an entry half as large again.
-type Owners = HashMap<(IdKind, [u8; 16]), Owner>;
+type OwnersById = HashMap<(IdKind, [u8; 16]), OwningCustomer>;
 
 /// The cache. When the newer generation is full, the older one is dropped. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct LocationCache(Arc<Mutex<Generations>>);
+pub(super) struct LocationCache(Arc<Mutex<CacheGenerations>>);
 
 /// The locked cache.
 #[derive(Default)]
-pub(super) struct Generations {
-    newer: Owners,
-    older: Owners,
+pub(super) struct CacheGenerations {
+    newer: OwnersById,
+    older: OwnersById,
 }
 
 impl LocationCache {
-    pub(super) fn locked(&self) -> MutexGuard<'_, Generations> {
+    pub(super) fn locked(&self) -> MutexGuard<'_, CacheGenerations> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Generations {
-    pub(super) fn get(&mut self, kind: IdKind, id: u128) -> Option<Owner> {
+impl CacheGenerations {
+    pub(super) fn get(&mut self, kind: IdKind, id: u128) -> Option<OwningCustomer> {
         let key = (kind, id.to_le_bytes());
         if let Some(owner) = self.newer.get(&key) {
             return Some(*owner);

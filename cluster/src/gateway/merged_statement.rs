@@ -36,7 +36,7 @@ impl ShardCursors {
     }
 
     /// Returns the cursor of one shard.
-    pub(super) fn of(&self, shard: u32) -> Option<String> {
+    pub(super) fn cursor_of_shard(&self, shard: u32) -> Option<String> {
         self.0.get(&shard).map(ToString::to_string)
     }
 
@@ -148,7 +148,7 @@ pub(super) fn merge_page(
     let newest_first = request.newest_first;
     let mut account: Option<wire::Account> = None;
     for part in parts.iter().filter_map(|part| part.account) {
-        let sum = account.map_or(Ok(part), |total| super::all_shards::sum(&total, &part));
+        let sum = account.map_or(Ok(part), |total| super::all_shards::sum_bank_account_parts(&total, &part));
         account = Some(sum.map_err(|error| error.to_string())?);
     }
     let total_of = |of: fn(&ShardPage) -> Option<wire::Balances>| {
@@ -210,12 +210,12 @@ mod tests {
     }
 
     /// A shard's part of the account: entries of amount 1 with these timestamps, paged as a real shard would.
-    struct Shard {
+    struct MockShardStatement {
         number: u32,
         timestamps: Vec<u64>,
     }
 
-    impl Shard {
+    impl MockShardStatement {
         fn line(&self, index: usize) -> wire::StatementLine {
             let transfer = wire::Transfer {
                 id: records::halves(u128::from(self.number) << 32 | index as u128),
@@ -269,7 +269,7 @@ mod tests {
     }
 
     fn collect_pages(
-        shards: &[Shard],
+        shards: &[MockShardStatement],
         newest_first: bool,
         limit: usize,
         valued_on: Option<&RangeInclusive<i32>>,
@@ -282,7 +282,7 @@ mod tests {
         let mut all = Vec::new();
         loop {
             let cursors = ShardCursors::parse(&request.after).unwrap();
-            let part = |shard: &Shard| {
+            let part = |shard: &MockShardStatement| {
                 let cursor = cursors.0.get(&shard.number);
                 let page = shard.page(&request, cursor, limit);
                 let before = match cursors.prior_balances_request(shard.number, &request) {
@@ -296,7 +296,7 @@ mod tests {
                         Some(balances(entry_count as u128))
                     }
                 };
-                ShardPage::new(shard.number, cursors.of(shard.number), before, page)
+                ShardPage::new(shard.number, cursors.cursor_of_shard(shard.number), before, page)
             };
             let page = merge_page(shards.iter().map(part).collect(), &request, valued_on, limit).unwrap();
             assert!(page.lines.len() <= limit);
@@ -321,8 +321,8 @@ mod tests {
             owners in prop::collection::vec(0_usize..3, 0..40),
             limit in 1_usize..9,
         ) {
-            let mut shards: Vec<Shard> =
-                (1..=3).map(|number| Shard { number, timestamps: Vec::new() }).collect();
+            let mut shards: Vec<MockShardStatement> =
+                (1..=3).map(|number| MockShardStatement { number, timestamps: Vec::new() }).collect();
             for (timestamp, owner) in (10_u64..).zip(&owners) {
                 shards[*owner].timestamps.push(timestamp);
             }

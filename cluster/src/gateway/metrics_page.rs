@@ -3,7 +3,7 @@
 //! Counters are updated where the events occur. Group state, such as replica lag, is read at scrape time.
 //! There is one recorder per process.
 
-use super::gauges::{Gauges, label, seconds};
+use super::gauges::{Gauges, format_ms_as_seconds, label};
 use crate::node::{NodeContext, payment_latency};
 use crate::shard::proposer::Proposer;
 use fen_api::wire;
@@ -27,13 +27,13 @@ const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Installs the metrics recorder, once per process.
-pub(crate) fn install() {
+pub(crate) fn install_metrics_recorder() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new()
             .set_buckets_for_metric(Matcher::Suffix("_seconds".to_owned()), &LATENCY_BUCKETS_SECONDS)
             .ok()?;
         let handle = builder.install_recorder().ok()?;
-        describe();
+        register_metric_descriptions();
         // Aggregate samples into their histograms even if metrics are never scraped.
         let upkeep = handle.clone();
         let upkeep_thread = std::thread::Builder::new().name("fen-figures".to_owned());
@@ -50,7 +50,7 @@ pub(crate) fn install() {
     });
 }
 
-fn describe() {
+fn register_metric_descriptions() {
     metrics::describe_counter!("fen_calls_total", "Client calls, by call and outcome");
     metrics::describe_counter!(
         "fen_calls_shed_total",
@@ -96,22 +96,22 @@ pub(crate) fn count_call(call: String, started: Instant, outcome: &'static str) 
 }
 
 /// Counts a client connection that was rejected or aborted.
-pub(crate) fn count_rejected(reason: &'static str) {
+pub(crate) fn count_rejected_connection(reason: &'static str) {
     metrics::counter!("fen_connections_refused_total", "door" => "clients", "reason" => reason).increment(1);
 }
 
-fn group(group: u32) -> String {
+fn group_label(group: u32) -> String {
     label("group", group)
 }
 
 /// Renders all metrics in the Prometheus text format.
-pub(crate) async fn rendered(context: &NodeContext) -> String {
+pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     let rendered = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
     let mut gauges = Gauges { node: context.node.0, text: rendered };
     write_group_gauges(context, &mut gauges);
     write_shard_gauges(context, &mut gauges);
     write_health_gauges(context, &mut gauges).await;
-    super::sites::add_metrics(context, &mut gauges);
+    super::sites::add_standby_gauges(context, &mut gauges);
     let is_blocking =
         context.router.directory().shard_split.as_ref().is_some_and(|split| split.let_go_at.is_some());
     gauges.put_single(
@@ -120,7 +120,7 @@ pub(crate) async fn rendered(context: &NodeContext) -> String {
         u8::from(is_blocking),
     );
     write_cross_shard_gauges(context, &mut gauges).await;
-    super::process_metrics::write(&mut gauges.text);
+    super::process_metrics::write_process_metrics(&mut gauges.text);
     gauges.text
 }
 
@@ -128,7 +128,11 @@ pub(crate) async fn rendered(context: &NodeContext) -> String {
 fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let wire::StatusReply { node, groups, .. } = context.status();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
-        gauges.put(name, help, groups.iter().map(|status| (group(status.group), value(status))));
+        gauges.write_gauge(
+            name,
+            help,
+            groups.iter().map(|status| (group_label(status.group), value(status))),
+        );
     };
     put_each("fen_group_leads", "1 if this node is the group's leader", &|group| {
         u64::from(group.leader == node)
@@ -160,9 +164,9 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
         };
         let is_reachable = |voter: &&u64| **voter == node || !is_unreachable(**voter);
         let reachable = status.voters.iter().filter(is_reachable).count();
-        (group(status.group), reachable.saturating_sub(status.voters.len() / 2 + 1))
+        (group_label(status.group), reachable.saturating_sub(status.voters.len() / 2 + 1))
     });
-    gauges.put(
+    gauges.write_gauge(
         "fen_group_spare_voters",
         "On the leader: how many more voters the group can lose before it stops",
         spare,
@@ -170,9 +174,9 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let lags = groups.iter().flat_map(|status| {
         // The lag of a replica that has not yet responded to a new leader is unknown.
         let known_lags = status.lags.iter().filter(|lag| !lag.is_unheard);
-        known_lags.map(|lag| (group(status.group) + &label("member", lag.node), lag.entries))
+        known_lags.map(|lag| (group_label(status.group) + &label("member", lag.node), lag.entries))
     });
-    gauges.put(
+    gauges.write_gauge(
         "fen_member_lag_entries",
         "On the leader: the number of entries by which a replica lags",
         lags,
@@ -183,16 +187,16 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
 fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let directory = context.router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
-    gauges.put(
+    gauges.write_gauge(
         "fen_commands_passed_over",
         "Commands in the shard's log that are skipped because they failed an assertion on a quorum \
          of replicas",
-        shards.map(|shard| (group(shard), directory.skipped_in(shard).len())),
+        shards.map(|shard| (group_label(shard), directory.skipped_in(shard).len())),
     );
     let proposers = context.router.proposers();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&Proposer) -> u64| {
-        let values = proposers.iter().map(|proposer| (group(proposer.group().id().0), value(proposer)));
-        gauges.put(name, help, values);
+        let values = proposers.iter().map(|proposer| (group_label(proposer.group().id().0), value(proposer)));
+        gauges.write_gauge(name, help, values);
     };
     put_each("fen_shard_waiting_bytes", "Size of the queued commands; the limit is 64 MiB", &|proposer| {
         proposer.waiting_kib() << 10
@@ -212,16 +216,16 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
 /// Writes the gauges for group availability and host health.
 async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let health = context.health().await;
-    gauges.put(
+    gauges.write_gauge(
         "fen_group_can_commit",
         "1 if the group has just committed a probe from this node",
-        health.groups.iter().map(|health| (group(health.group), u8::from(health.fault.is_empty()))),
+        health.groups.iter().map(|health| (group_label(health.group), u8::from(health.fault.is_empty()))),
     );
     let shards = health.groups.iter().filter(|health| health.group > 0);
-    gauges.put(
+    gauges.write_gauge(
         "fen_shard_time_ahead_seconds",
         "How far the shard's ledger time is ahead of the node's clock",
-        shards.map(|health| (group(health.group), seconds(health.time_ahead_ms))),
+        shards.map(|health| (group_label(health.group), format_ms_as_seconds(health.time_ahead_ms))),
     );
     if health.disk_bytes > 0 {
         gauges.put_single(
@@ -234,32 +238,35 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     gauges.put_single(
         "fen_clock_ahead_seconds",
         "How far the node's clock is ahead of most other nodes; negative if it is behind",
-        seconds(health.clock_ahead_ms),
+        format_ms_as_seconds(health.clock_ahead_ms),
     );
     let clocks = context.router.clocks().offsets_ms().into_iter();
-    gauges.put(
+    gauges.write_gauge(
         "fen_clock_offset_seconds",
         "How far a peer's clock is ahead of this node's",
-        clocks.map(|(peer, ms)| (label("peer", peer), seconds(ms))),
+        clocks.map(|(peer, ms)| (label("peer", peer), format_ms_as_seconds(ms))),
     );
-    gauges.put(
+    gauges.write_gauge(
         "fen_member_stopped",
         "1 if this node's replica of the group has stopped because its log or ledger diverges from \
          the others",
-        context.stopped().into_iter().map(|(stopped, _)| (group(stopped), 1)),
+        context.stopped_replicas().into_iter().map(|(stopped, _)| (group_label(stopped), 1)),
     );
     let rejected: BTreeSet<u64> =
         context.router.rejected_peers().into_iter().map(|(peer, ..)| peer).collect();
-    gauges.put(
+    gauges.write_gauge(
         "fen_peer_refused",
         "1 for a peer that this node rejects because its disk is stale or different, or because it \
          was replaced",
         rejected.into_iter().map(|peer| (label("peer", peer), 1)),
     );
-    gauges.put(
+    gauges.write_gauge(
         "fen_archive_behind_seconds",
         "Age of the oldest change that is not yet in the log archive, as seen by this node",
-        health.archives.iter().map(|archive| (group(archive.group), seconds(archive.behind_ms))),
+        health
+            .archives
+            .iter()
+            .map(|archive| (group_label(archive.group), format_ms_as_seconds(archive.behind_ms))),
     );
     if let Some(days) = health.certificate_days {
         gauges.put_single("fen_certificate_days", "Days until the node's certificate expires", days);
@@ -296,18 +303,18 @@ async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
         // A stopped shard is omitted here; its other metrics show that it has stopped.
         let shard_totals = tokio::time::timeout(SCRAPE_TIMEOUT, shard_totals);
         let Ok(Ok((open, in_flight))) = shard_totals.await else { continue };
-        let shard = group(proposer.group().id().0);
+        let shard = group_label(proposer.group().id().0);
         sums.extend(
             in_flight.into_iter().map(|(ledger, sum)| (shard.clone() + &label("ledger", ledger), sum)),
         );
         counts.push((shard, open));
     }
-    gauges.put(
+    gauges.write_gauge(
         "fen_crossings_open",
         "On the leader: transfers to other shards that are in flight or pending",
         counts,
     );
-    gauges.put(
+    gauges.write_gauge(
         "fen_in_flight_minor_units",
         "On the leader: the amount of open transfers to other shards, by ledger",
         sums,

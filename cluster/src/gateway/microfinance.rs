@@ -1,16 +1,16 @@
 //! Takings loans and security at the gateway: the checks that concern other shards, and the description of an
 //! operation for its approver.
 
-use super::{Call, Gateway};
+use super::{CallContext, Gateway};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::security_courier as courier;
-use crate::shard::new_ids::{IdKind, Owner};
+use crate::shard::new_ids::{IdKind, OwningCustomer};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::microfinance::{
-    CoverPolicy, MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage,
+    MicrofinanceAction as Action, MicrofinanceStatus, ProvisionCoverPolicy, SecurityMessage,
 };
 use fen_book::{AccountId, Amount, Behaviour};
 use fen_terms::shown::{currency, unsigned_money};
@@ -25,7 +25,7 @@ const DELIVERY_ROUNDS: usize = 3;
 const OPTIONAL_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns whether an operation can concern accounts on other shards than its own.
-pub(super) fn has_parties(operation: &AgreementOrder) -> bool {
+pub(super) fn may_involve_other_shards(operation: &AgreementOrder) -> bool {
     operation.act.microfinance().is_some_and(Action::has_parties)
 }
 
@@ -38,7 +38,7 @@ impl Gateway {
     pub(super) async fn require_microfinance(
         &self,
         operations: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         if operations.iter().any(|operation| message_of(operation).is_some()) {
             return Err(ServeError::Rejected(
@@ -56,11 +56,11 @@ impl Gateway {
     pub(super) async fn check_parties(
         &self,
         operation: &AgreementOrder,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Option<MicrofinanceStatus>, ServeError> {
         let router = &self.context.router;
-        let inquiries = courier::query(router, vec![operation.clone()], call.deadline).await?;
-        let replies = courier::query(router, inquiries, call.deadline).await?;
+        let inquiries = courier::preview_replies(router, vec![operation.clone()], call.deadline).await?;
+        let replies = courier::preview_replies(router, inquiries, call.deadline).await?;
         let rejection = replies.iter().find_map(|reply| message_of(reply)?.rejection());
         if rejection.is_none() {
             courier::submit(router, replies, call.deadline).await?;
@@ -73,7 +73,7 @@ impl Gateway {
     pub(super) async fn update_parties(
         &self,
         operation: &AgreementOrder,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let is_safe_if_late = matches!(
             operation.act.microfinance(),
@@ -93,10 +93,11 @@ impl Gateway {
     async fn deliver_outbox(&self, operation: &AgreementOrder, deadline: Instant) -> Result<(), ServeError> {
         let router = &self.context.router;
         let loan_id = operation.act.microfinance().and_then(Action::loan_id).unwrap_or(0);
-        let act = AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox(loan_id))));
+        let act =
+            AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
         let outbox = AgreementOrder { act, ..operation.clone() };
         for _ in 0..DELIVERY_ROUNDS {
-            let messages = courier::query(router, vec![outbox.clone()], deadline).await?;
+            let messages = courier::preview_replies(router, vec![outbox.clone()], deadline).await?;
             if messages.is_empty() {
                 break;
             }
@@ -110,10 +111,10 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<BTreeMap<usize, AgreementStatus>, ServeError> {
         let (mut rejections, mut new_loans) = (BTreeMap::new(), Vec::new());
-        let shard_of = |account: AccountId| directory.shard_of_owner(Owner::of(account));
+        let shard_of = |account: AccountId| directory.shard_of_owner(OwningCustomer::of(account));
         for (index, operation) in operations.iter().enumerate().filter(|_| directory.shards.len() > 1) {
             let Some(action) = operation.act.microfinance() else { continue };
             let shard = shard_of(operation.account_id);
@@ -123,7 +124,8 @@ impl Gateway {
             return Ok(rejections);
         }
         let wanted = new_loans.iter().map(|(_, id, shard)| (*id, Some(*shard))).collect();
-        let holders = self.locate(directory, IdKind::Loan, wanted, &call.leaders_only()).await?;
+        let holders =
+            self.locate_owning_shards(directory, IdKind::Loan, wanted, &call.leaders_only()).await?;
         for (index, id, shard) in new_loans {
             if holders.get(&id).is_some_and(|holder| *holder != shard) {
                 rejections.insert(index, AgreementStatus::Loan(LoanStatus::LoanExists));
@@ -172,7 +174,10 @@ pub(super) fn describe_change(
             ("overdue", "arrears are collected from the group's other members".to_owned())
         }
         Action::Message(_) => ("none", "updated by another shard".to_owned()),
-        Action::SetCoverPolicy { product_id, policy: CoverPolicy { guarantee, collateral, group } } => {
+        Action::SetCoverPolicy {
+            product_id,
+            policy: ProvisionCoverPolicy { guarantee, collateral, group },
+        } => {
             let weights = format!("guarantees {guarantee} %, collateral {collateral} %, groups {group} %");
             return (format!("cover policy of product {product_id}"), "current weights", weights);
         }

@@ -11,11 +11,11 @@
 //! **Invariant.** An event that was reported as `pending_transfer_not_found` is never applied later,
 //! whichever shard receives the reservation and whichever shards are available for the retry.
 
-use super::transfer_search::{Matches, search_transfers};
-use super::{Call, Gateway, malformed_response};
+use super::transfer_search::{TransferMatchesByShard, search_transfers};
+use super::{CallContext, Gateway, malformed_response};
 use crate::command_subjects;
 use crate::directory::Directory;
-use crate::directory::batch_split::{self, Split};
+use crate::directory::batch_split::{self, SplitTransferBatch};
 use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -33,7 +33,7 @@ use zerocopy::IntoBytes;
 const AMBIGUITY_GRACE: Duration = Duration::from_secs(1);
 
 /// The status of an ambiguous post or void. It names the remedy, and released clients can decode it.
-const AMBIGUOUS: Status = Status::DebitAccountIdMustNotBeZero;
+const AMBIGUOUS_PENDING_ID_STATUS: Status = Status::DebitAccountIdMustNotBeZero;
 
 /// The outcome of the search for a batch's reservations.
 #[derive(Default)]
@@ -55,13 +55,13 @@ impl PendingRoutes {
         directory: &Directory,
         records: &[u8],
         partial_reversals: &BTreeSet<usize>,
-    ) -> Result<Split, ServeError> {
+    ) -> Result<SplitTransferBatch, ServeError> {
         let rejected = partial_reversals | &self.ambiguous;
-        let mut split = batch_split::transfers(directory, records, &self.found, &rejected)
+        let mut split = batch_split::split_transfers_by_shard(directory, records, &self.found, &rejected)
             .map_err(ServeError::Rejected)?;
         for unrouted in &mut split.unrouted {
             if unrouted.event.is_some_and(|event| self.ambiguous.contains(&event)) {
-                unrouted.status = AMBIGUOUS;
+                unrouted.status = AMBIGUOUS_PENDING_ID_STATUS;
             }
         }
         Ok(split)
@@ -91,7 +91,11 @@ fn is_reservation(record: &Transfer) -> bool {
 }
 
 /// Returns the shards that serve the selected records. After a split, two shards store the same record.
-fn owners(directory: &Directory, matches: &Matches, select: impl Fn(&Transfer) -> bool) -> BTreeSet<GroupId> {
+fn shards_serving_records(
+    directory: &Directory,
+    matches: &TransferMatchesByShard,
+    select: impl Fn(&Transfer) -> bool,
+) -> BTreeSet<GroupId> {
     let selected = matches.iter().filter(|(_, record)| select(record));
     selected
         .map(|(group, record)| {
@@ -102,7 +106,7 @@ fn owners(directory: &Directory, matches: &Matches, select: impl Fn(&Transfer) -
 
 /// Returns whether a reservation agrees with every field that a post or void specifies. The record of a
 /// cross-shard reservation has a clearing account in place of the payee.
-fn agrees(event: &Transfer, reservation: &Transfer) -> bool {
+fn matches_reservation(event: &Transfer, reservation: &Transfer) -> bool {
     let payee = reservation.credit_account_id;
     (event.debit_account_id.is_zero() || event.debit_account_id == reservation.debit_account_id)
         && (event.credit_account_id.is_zero() || event.credit_account_id == payee || is_clearing(payee))
@@ -113,13 +117,22 @@ fn agrees(event: &Transfer, reservation: &Transfer) -> bool {
 /// Returns the shards that an event can refer to. Ended reservations count too: the caller may mean one that
 /// has just expired. If no reservation agrees with the event, any record with the id lets its shard report
 /// the reason.
-fn candidates(directory: &Directory, event: &Transfer, matches: &Matches) -> BTreeSet<GroupId> {
-    let agreeing = owners(directory, matches, |record| is_reservation(record) && agrees(event, record));
+fn candidate_shards(
+    directory: &Directory,
+    event: &Transfer,
+    matches: &TransferMatchesByShard,
+) -> BTreeSet<GroupId> {
+    let agreeing = shards_serving_records(directory, matches, |record| {
+        is_reservation(record) && matches_reservation(event, record)
+    });
     if !agreeing.is_empty() {
         return agreeing;
     }
-    let reservation = owners(directory, matches, is_reservation).pop_first();
-    reservation.or_else(|| owners(directory, matches, |_| true).pop_first()).into_iter().collect()
+    let reservation = shards_serving_records(directory, matches, is_reservation).pop_first();
+    reservation
+        .or_else(|| shards_serving_records(directory, matches, |_| true).pop_first())
+        .into_iter()
+        .collect()
 }
 
 impl Gateway {
@@ -128,7 +141,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         records: &[u8],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<PendingRoutes, ServeError> {
         let mut routes = PendingRoutes::default();
         let ids =
@@ -137,13 +150,13 @@ impl Gateway {
             return Ok(routes);
         }
         let matches = self.search_reservations(&ids, call).await?;
-        let matches: BTreeMap<TransferId, Matches> = ids.into_iter().zip(matches).collect();
-        let events: Vec<Transfer> = command_subjects::records(records).collect();
+        let matches: BTreeMap<TransferId, TransferMatchesByShard> = ids.into_iter().zip(matches).collect();
+        let events: Vec<Transfer> = command_subjects::iter_packed_records(records).collect();
         let mut shards: BTreeMap<usize, BTreeSet<GroupId>> = BTreeMap::new();
         for (index, event) in events.iter().enumerate() {
             if let Some(matches) = matches.get(&event.pending_id).filter(|_| path(event) == Path::WithPending)
             {
-                shards.insert(index, candidates(directory, event, matches));
+                shards.insert(index, candidate_shards(directory, event, matches));
             }
         }
         self.narrow_retries(directory, &events, &mut shards, call).await?;
@@ -173,7 +186,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         records: &[u8],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<PendingRoutes, ServeError> {
         let as_transfer = |end: ChainEnd| Transfer {
             id: end.id,
@@ -181,7 +194,7 @@ impl Gateway {
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()
         };
-        let events: Vec<Transfer> = command_subjects::records(records).map(as_transfer).collect();
+        let events: Vec<Transfer> = command_subjects::iter_packed_records(records).map(as_transfer).collect();
         let routes = self.route_resolutions(directory, events.as_bytes(), call).await?;
         match routes.ambiguous.first() {
             None => Ok(routes),
@@ -192,7 +205,11 @@ impl Gateway {
         }
     }
 
-    async fn search_reservations(&self, ids: &[TransferId], call: &Call) -> Result<Vec<Matches>, ServeError> {
+    async fn search_reservations(
+        &self,
+        ids: &[TransferId],
+        call: &CallContext,
+    ) -> Result<Vec<TransferMatchesByShard>, ServeError> {
         search_transfers(&self.context.router, ids, is_reservation, AMBIGUITY_GRACE, call.deadline).await
     }
 
@@ -202,14 +219,16 @@ impl Gateway {
         directory: &Directory,
         events: &[Transfer],
         shards: &mut BTreeMap<usize, BTreeSet<GroupId>>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let ambiguous: Vec<usize> =
             shards.iter().filter(|(_, shards)| shards.len() > 1).map(|(index, _)| *index).collect();
         let ids: Vec<TransferId> = ambiguous.iter().map(|index| events[*index].id).collect();
         let found = search_transfers(&self.context.router, &ids, |_| true, AMBIGUITY_GRACE, call.deadline);
         for (index, matches) in ambiguous.into_iter().zip(found.await?) {
-            let applied = owners(directory, &matches, |record| record.pending_id == events[index].pending_id);
+            let applied = shards_serving_records(directory, &matches, |record| {
+                record.pending_id == events[index].pending_id
+            });
             if applied.len() == 1 {
                 shards.insert(index, applied);
             }
@@ -223,7 +242,7 @@ impl Gateway {
         &self,
         routes: &PendingRoutes,
         statuses: impl FnOnce() -> Vec<u32>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.context.router.directory();
         if routes.missing.is_empty() || !Behaviour::new(directory.behaviour).burns_ids_of_rejected_posts() {

@@ -1,7 +1,7 @@
 //! Loan and deposit products. The cluster directory stores them, so that shards added later receive them too,
 //! and each shard has a product catalog.
 
-use super::{Call, Gateway};
+use super::{CallContext, Gateway};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
@@ -14,12 +14,14 @@ impl Gateway {
         &self,
         entry: &ProductEntry,
         new: Option<CommandContent<'_>>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let router = &self.context.router;
         if let Some(content) = new {
-            self.admit(content, call).await?;
-            router.change(&DirectoryChange::PutProduct(entry.clone()), call.deadline).await?;
+            self.authorise_command(content, call).await?;
+            router
+                .submit_directory_change(&DirectoryChange::PutProduct(entry.clone()), call.deadline)
+                .await?;
         }
         let is_registered = |directory: &Directory| {
             let index = directory.products.iter().rposition(|product| product == entry);
@@ -39,9 +41,9 @@ impl Gateway {
     pub(super) async fn any_account_exists(
         &self,
         accounts: impl Iterator<Item = u128>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<bool, ServeError> {
-        let found = self.lookup_accounts(&super::execute::ids(accounts), call).await?.found;
+        let found = self.lookup_accounts(&super::execute::to_wire_ids(accounts), call).await?.found;
         Ok(found.iter().any(|entry| entry.account.is_some()))
     }
 }

@@ -5,12 +5,12 @@
 //! the caller may approve or withdraw it, so that no action is offered that would be rejected. Its effects
 //! are looked up for each reader.
 
-use super::effects::{Subjects, VisibleState, effects_of_grant};
-use super::{Call, Gateway};
+use super::effects::{AffectedObjects, VisibleAccountsAndLoans, effects_of_grant};
+use super::{CallContext, Gateway};
 use crate::directory::command_content::{CommandContent, DecodedProposal, GatewayFacts};
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
-use crate::node::access::{forbidden, known_grants};
+use crate::node::access::{forbidden, known_grants_version};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -19,14 +19,14 @@ use fen_access::check::ApprovalRole;
 use fen_access::proposal::Proposal;
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
-use fen_access::{AccessChange, Mode, Operation, Principal};
+use fen_access::{AccessChange, EnforcementMode, Operation, Principal};
 use fen_api::records;
 use fen_book::{Behaviour, CreateAccountStatus, CreateTransferStatus};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The placeholder for content that the caller may not see.
-const HIDDEN: &str = "concerns customers that your role cannot view";
+const HIDDEN_CONTENT_PLACEHOLDER: &str = "concerns customers that your role cannot view";
 
 /// The outcome of an approved proposal: a description, and whether any part of it took effect.
 struct ProposalOutcome {
@@ -59,7 +59,7 @@ struct ProposalReader<'a> {
 
 impl ProposalReader<'_> {
     fn is_enforced(&self) -> bool {
-        self.directory.access.mode() == Mode::Closed
+        self.directory.access.mode() == EnforcementMode::Closed
     }
 
     fn is_maker(&self, proposal: &Proposal) -> bool {
@@ -68,13 +68,19 @@ impl ProposalReader<'_> {
     }
 
     /// Returns whether the user may see the proposal's content.
-    fn can_view(&self, proposal: &Proposal, subjects: Option<&Subjects>, lookups: &VisibleState) -> bool {
+    fn can_view(
+        &self,
+        proposal: &Proposal,
+        subjects: Option<&AffectedObjects>,
+        lookups: &VisibleAccountsAndLoans,
+    ) -> bool {
         let operation = Operation::from_name(&proposal.operation);
         let is_about_customers = operation.is_none_or(Operation::is_about_customers);
         if !self.is_enforced() || !is_about_customers || self.is_maker(proposal) {
             return true;
         }
-        let permissions = self.principal.and_then(|principal| self.directory.access.holders().get(principal));
+        let permissions =
+            self.principal.and_then(|principal| self.directory.access.permission_table().get(principal));
         let Some(permissions) =
             permissions.filter(|permissions| permissions.has_permission(Permission::ReadCustomers))
         else {
@@ -84,7 +90,7 @@ impl ProposalReader<'_> {
             return true;
         }
         let Some(subjects) = subjects else { return false };
-        let ledgers = permissions.ledgers(Permission::ReadCustomers);
+        let ledgers = permissions.permitted_ledgers(Permission::ReadCustomers);
         let has_ledger = |ledger: &u32| ledgers.as_ref().is_none_or(|ledgers| ledgers.contains(ledger));
         let has_nothing = subjects.ledgers.is_empty()
             && subjects.accounts.is_empty()
@@ -120,14 +126,15 @@ impl ProposalReader<'_> {
     fn view(
         &self,
         (proposal, decoded): (&Proposal, Option<&DecodedProposal>),
-        lookups: &VisibleState,
+        lookups: &VisibleAccountsAndLoans,
         now: u64,
         effects: impl FnOnce() -> Vec<ProposalEffect>,
     ) -> ProposalView {
         let content = decoded.and_then(DecodedProposal::content);
-        let subjects = content.as_ref().map(Subjects::of);
+        let subjects = content.as_ref().map(AffectedObjects::of);
         if !self.can_view(proposal, subjects.as_ref(), lookups) {
-            let (text, reason, content) = (HIDDEN.to_owned(), String::new(), String::new());
+            let (text, reason, content) =
+                (HIDDEN_CONTENT_PLACEHOLDER.to_owned(), String::new(), String::new());
             let mut hidden = Proposal { text, reason, content, ..proposal.clone() };
             hidden.hide_reason();
             return ProposalView {
@@ -151,7 +158,7 @@ impl ProposalReader<'_> {
 
 impl Gateway {
     /// Returns all proposals, redacted for the caller.
-    pub(super) async fn proposals(&self, call: &Call) -> Result<AccessReply, ServeError> {
+    pub(super) async fn proposals(&self, call: &CallContext) -> Result<AccessReply, ServeError> {
         self.authorize_current(Operation::ReadProposals)?;
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let caller = Caller::current();
@@ -165,7 +172,8 @@ impl Gateway {
             .iter()
             .map(|proposal| (proposal, DecodedProposal::decode(&proposal.content).ok()))
             .collect();
-        let permissions = reader.principal.and_then(|principal| directory.access.holders().get(principal));
+        let permissions =
+            reader.principal.and_then(|principal| directory.access.permission_table().get(principal));
         let is_scoped = reader.is_enforced()
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
         let can_read = !reader.is_enforced()
@@ -176,8 +184,9 @@ impl Gateway {
         let needs_lookup =
             |proposal: &Proposal| can_read && (is_scoped || proposal.status_at(now) == "waiting");
         let subjects = decoded.iter().filter(|(proposal, _)| needs_lookup(proposal));
-        let subjects: Vec<Subjects> =
-            subjects.filter_map(|(_, decoded)| Some(Subjects::of(&decoded.as_ref()?.content()?))).collect();
+        let subjects: Vec<AffectedObjects> = subjects
+            .filter_map(|(_, decoded)| Some(AffectedObjects::of(&decoded.as_ref()?.content()?)))
+            .collect();
         let lookups = self.look_up_subjects(&subjects, call).await;
         let views = decoded.iter().map(|(proposal, decoded)| {
             let effects = || match decoded.as_ref().and_then(DecodedProposal::content) {
@@ -194,11 +203,11 @@ impl Gateway {
         &self,
         id: u64,
         principal: &Principal,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let Some(proposal) = directory.access.proposals().get(id) else { return Ok(()) };
-        if directory.access.mode() != Mode::Closed || proposal.by == *principal {
+        if directory.access.mode() != EnforcementMode::Closed || proposal.by == *principal {
             return Ok(());
         }
         let (decoded, facts) =
@@ -218,7 +227,7 @@ impl Gateway {
         id: u64,
         hash: String,
         approver: Principal,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let not_found = || ServeError::Rejected(format!("proposal {id} does not exist"));
@@ -234,7 +243,7 @@ impl Gateway {
         };
         let mut allowed = None;
         if let Some(content) = decoded.as_ref().and_then(DecodedProposal::content)
-            && directory.access.mode() == Mode::Closed
+            && directory.access.mode() == EnforcementMode::Closed
         {
             let authorization = Box::pin(self.authorise_daily_limit(
                 &directory,
@@ -270,7 +279,8 @@ impl Gateway {
             self.context.access.audit_approval(&proposal, &approver, "done", "answered");
             return Ok(AccessReply::Done { text: format!("proposal {id} approved: done") });
         };
-        let maker = Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants(&directory)));
+        let maker =
+            Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants_version(&directory)));
         maker.set_allowance(allowed);
         let outcome = match Box::pin(maker.scope(self.execute_approved(decoded, call))).await {
             Err(
@@ -300,7 +310,7 @@ impl Gateway {
     async fn execute_approved(
         &self,
         decoded: DecodedProposal,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<ProposalOutcome, ServeError> {
         let summarize = |results: Vec<fen_api::wire::Result>| {
             summarize_statuses(results.into_iter().map(|result| result.name))
@@ -309,13 +319,15 @@ impl Gateway {
             DecodedProposal::Change(change) => {
                 self.check_change(&change, call).await?;
                 let change: DirectoryChange = change;
-                self.context.change(&change, call.deadline).await?;
+                self.context.commit_directory_change(&change, call.deadline).await?;
                 ProposalOutcome { text: "in progress".to_owned(), is_done: true }
             }
             DecodedProposal::Agreements(command) => {
-                summarize(self.agreements(&command.encode(), call).await?)
+                summarize(self.execute_agreement_command(&command.encode(), call).await?)
             }
-            DecodedProposal::Loans(command) => summarize(self.loans(&command.encode(), call).await?.results),
+            DecodedProposal::Loans(command) => {
+                summarize(self.execute_loan_command(&command.encode(), call).await?.results)
+            }
             DecodedProposal::Records(kind::OPEN_ACCOUNTS, records) => {
                 let openings = self.submit_openings(records, call).await?.openings;
                 summarize_statuses(openings.into_iter().map(|opening| opening.name))
@@ -339,7 +351,7 @@ impl Gateway {
         &self,
         number: u16,
         records: Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<ProposalOutcome, ServeError> {
         let (response, _leader) = self.submit_records(number, records, call).await?;
         let results = records::unpack_results(&response).ok_or_else(super::malformed_response)?;

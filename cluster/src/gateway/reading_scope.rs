@@ -16,8 +16,8 @@ use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::node::access::forbidden;
 use crate::shard::caller::Caller;
-use fen_access::check::{Coverage, EffectivePermissions, EventAttributes};
-use fen_access::{Mode, Operation, Principal, Rejection};
+use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCoverage};
+use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
 use fen_api::{records, wire};
 use fen_book::AccountId;
 use fen_book::loan::control::product_bits;
@@ -52,8 +52,9 @@ impl Gateway {
     pub(super) fn read_scope(&self, operation: Operation) -> Option<ReadingScope> {
         let principal = Caller::current()?.principal.clone()?;
         let directory = self.context.router.directory();
-        let permissions = directory.access.holders().get(&principal)?;
-        let (permission, is_enforced) = (operation.permission(), directory.access.mode() == Mode::Closed);
+        let permissions = directory.access.permission_table().get(&principal)?;
+        let (permission, is_enforced) =
+            (operation.permission(), directory.access.mode() == EnforcementMode::Closed);
         let is_limited =
             is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
         if !is_limited {
@@ -86,13 +87,13 @@ impl Gateway {
 
 impl ReadingScope {
     fn permissions(&self) -> Option<&EffectivePermissions> {
-        self.directory.access.holders().get(&self.principal)
+        self.directory.access.permission_table().get(&self.principal)
     }
 
     /// Returns whether some ledgers are hidden.
     pub(super) fn is_limited_by_ledger(&self) -> bool {
         self.permissions()
-            .is_some_and(|permissions| permissions.ledgers(self.operation.permission()).is_some())
+            .is_some_and(|permissions| permissions.permitted_ledgers(self.operation.permission()).is_some())
     }
 
     /// Returns whether data of this ledger and product may be read. Zero means none.
@@ -100,7 +101,7 @@ impl ReadingScope {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
         let coverage =
             self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
-        matches!(coverage, Some(Coverage::Covered | Coverage::AboveLimit(_)))
+        matches!(coverage, Some(ScopeCoverage::Covered | ScopeCoverage::AboveLimit(_)))
     }
 
     /// Returns the loan products that may be read.
@@ -119,8 +120,9 @@ impl ReadingScope {
     /// Returns whether a payment file may be read. A multi-currency file has no ledger and requires access to
     /// all ledgers.
     pub(super) fn allows_file(&self, ledger: u32) -> bool {
-        let covers_all_ledgers =
-            |permissions: &EffectivePermissions| permissions.ledgers(self.operation.permission()).is_none();
+        let covers_all_ledgers = |permissions: &EffectivePermissions| {
+            permissions.permitted_ledgers(self.operation.permission()).is_none()
+        };
         if ledger == 0 { self.permissions().is_some_and(covers_all_ledgers) } else { self.allows(ledger, 0) }
     }
 
@@ -153,20 +155,21 @@ impl ReadingScope {
     /// Returns the error for a target outside the caller's grants.
     pub(super) fn out_of_scope(&self, target: &str) -> ServeError {
         let (principal, operation, target) = (self.principal.clone(), self.operation, target.to_owned());
-        forbidden(Rejection::OutOfScope { principal, operation, subject: target })
+        forbidden(AccessDenial::OutOfScope { principal, operation, subject: target })
     }
 
     /// Resolves the ledger to which a query over all customers is restricted.
-    pub(super) fn ledger(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
+    pub(super) fn resolve_ledger_filter(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
         let scope_error = |target: String| {
-            forbidden(Rejection::OutOfScope {
+            forbidden(AccessDenial::OutOfScope {
                 principal: self.principal.clone(),
                 operation: self.operation,
                 subject: target,
             })
         };
-        let granted_ledgers =
-            self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
+        let granted_ledgers = self
+            .permissions()
+            .and_then(|permissions| permissions.permitted_ledgers(self.operation.permission()));
         match (requested.filter(|ledger| *ledger != 0), granted_ledgers.as_deref()) {
             (Some(ledger), _) if self.allows(ledger, 0) => Ok(Some(ledger)),
             (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
@@ -180,16 +183,20 @@ impl ReadingScope {
 
     /// Resolves the ledger range of a search. A caller with several ledgers who specifies none searches all
     /// of them, and the results are filtered to their scope.
-    pub(super) fn range(&self, requested: Option<wire::Range>) -> Result<Option<wire::Range>, ServeError> {
+    pub(super) fn resolve_ledger_range(
+        &self,
+        requested: Option<wire::Range>,
+    ) -> Result<Option<wire::Range>, ServeError> {
         let one =
             requested.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
-        let granted_ledgers =
-            self.permissions().and_then(|permissions| permissions.ledgers(self.operation.permission()));
+        let granted_ledgers = self
+            .permissions()
+            .and_then(|permissions| permissions.permitted_ledgers(self.operation.permission()));
         if one.is_none() && granted_ledgers.is_some_and(|ledgers| ledgers.len() > 1) {
             return Ok(requested);
         }
         let only = |ledger| wire::Range { min: u64::from(ledger), max: u64::from(ledger) };
-        Ok(self.ledger(one)?.map_or(requested, |ledger| Some(only(ledger))))
+        Ok(self.resolve_ledger_filter(one)?.map_or(requested, |ledger| Some(only(ledger))))
     }
 
     /// Returns whether the loan in this document may be read.

@@ -9,7 +9,7 @@
 //! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale on
 //! the same shard or the next day-end.
 
-use super::{Call, Gateway, cross_shard_transfers, malformed_response};
+use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
 use crate::directory::{Directory, batch_split};
 use crate::error::ServeError;
@@ -22,7 +22,7 @@ use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::home::{Home, home};
-use fen_book::purpose::REMAINDER_CODE;
+use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::receivables::{DUE_CODE, RECOURSE_CODE, SALE_CODE};
@@ -38,7 +38,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The status of each payment, by transfer id.
-pub(super) type Payments = BTreeMap<u128, CreateTransferStatus>;
+pub(super) type PaymentStatusesById = BTreeMap<u128, CreateTransferStatus>;
 
 pub(super) fn receivable_of(order: &AgreementOrder) -> Option<&ReceivableOrder> {
     order.act.receivable()
@@ -93,7 +93,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         mut orders: Vec<AgreementOrder>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<AgreementOrder>, ServeError> {
         let receivables = || orders.iter().filter_map(|order| Some((order, receivable_of(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
@@ -130,7 +130,7 @@ impl Gateway {
             orders.iter().filter_map(|order| Some((order.account_id, new_holder(receivable_of(order)?)?)));
         let accounts: BTreeSet<u128> =
             receivables.flat_map(|(debtor, holder)| [debtor.get(), holder.get()]).collect();
-        let ledgers = self.ledgers(accounts, call).await?;
+        let ledgers = self.fetch_account_currencies(accounts, call).await?;
         for order in &mut orders {
             let debtor = order.account_id;
             let AgreementAction::Receivable(order) = &mut order.act else { continue };
@@ -147,7 +147,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         orders: &[AgreementOrder],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<BTreeMap<u128, AccountId>, ServeError> {
         let ids: BTreeSet<u128> = orders.iter().filter_map(confirmed_receivable).collect();
         if directory.shards.len() < 2 {
@@ -157,7 +157,11 @@ impl Gateway {
     }
 
     /// Returns the debtor of each claim.
-    async fn debtors(&self, ids: Vec<u128>, call: &Call) -> Result<BTreeMap<u128, AccountId>, ServeError> {
+    async fn debtors(
+        &self,
+        ids: Vec<u128>,
+        call: &CallContext,
+    ) -> Result<BTreeMap<u128, AccountId>, ServeError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
         }
@@ -165,26 +169,27 @@ impl Gateway {
             let document: ReceivableResponse = serde_json::from_str(&json).ok()?;
             Some((document.id.parse().ok()?, document.debtor_account_id.parse().ok()?))
         };
-        let found = self.documents(&Report::Receivables(ids), call).await?;
+        let found = self.collect_report_documents(&Report::Receivables(ids), call).await?;
         Ok(found.into_iter().flatten().flatten().filter_map(debtor).collect())
     }
 
     /// Returns a claim's current state from its debtor's shard.
-    pub(super) async fn claim(
+    pub(super) async fn fetch_receivable(
         &self,
         id: u128,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Option<ReceivableResponse>, ServeError> {
-        let found = self.documents(&Report::Receivables(vec![id]), &call.leaders_only()).await?;
+        let found =
+            self.collect_report_documents(&Report::Receivables(vec![id]), &call.leaders_only()).await?;
         let claim = found.into_iter().flatten().flatten().next();
         claim.map(|json| serde_json::from_str(&json).map_err(|_| malformed_response())).transpose()
     }
 
     /// Returns the currency of each account by id, omitting accounts that do not exist.
-    pub(super) async fn ledgers(
+    pub(super) async fn fetch_account_currencies(
         &self,
         accounts: BTreeSet<u128>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<BTreeMap<u128, u32>, ServeError> {
         let ids = accounts.iter().map(|id| records::halves(*id).unwrap_or_default()).collect();
         let ids = wire::Ids { ids };
@@ -198,7 +203,7 @@ impl Gateway {
         &self,
         sales: Vec<(usize, GroupId, AgreementOrder)>,
         results: &mut [wire::Result],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let shards: BTreeSet<GroupId> = sales.iter().map(|(_, group, _)| *group).collect();
         let payments = self.pay_for_receivables_on(Some(shards.into_iter().collect()), call).await?;
@@ -240,7 +245,7 @@ impl Gateway {
         &self,
         directory: &Directory,
         records: &[u8],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<BTreeSet<usize>, ServeError> {
         let mut indexes = BTreeSet::new();
         if directory.shards.len() < 2 {
@@ -248,7 +253,7 @@ impl Gateway {
         }
         // Transfers imported from an export were complete when they were first posted.
         let is_new = |(_, event): &(usize, Transfer)| !event.flags.contains(TransferFlags::IMPORTED);
-        let events = command_subjects::records::<Transfer>(records).enumerate().filter(is_new);
+        let events = command_subjects::iter_packed_records::<Transfer>(records).enumerate().filter(is_new);
         let reversals: Vec<(usize, TransferId, TransferId)> = events
             .filter_map(|(index, event)| Some((index, event.id, reversed_payment_id(&event)?)))
             .collect();
@@ -279,7 +284,7 @@ impl Gateway {
         &self,
         reversal_id: TransferId,
         paid: &Transfer,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<bool, ServeError> {
         // The reversal of a sale refers to that sale's payment, and the first payment refers to the claim.
         let mut first = *paid;
@@ -290,7 +295,7 @@ impl Gateway {
             let Some(sale) = found.into_iter().flatten().next() else { return Ok(false) };
             first = sale;
         }
-        let Some(claim) = self.claim(first.user_data_128, call).await? else { return Ok(false) };
+        let Some(claim) = self.fetch_receivable(first.user_data_128, call).await? else { return Ok(false) };
         let has_assignment = |id: TransferId| {
             let id = id.get().to_string();
             claim.handovers.iter().any(|assignment| assignment.id == id)
@@ -300,7 +305,10 @@ impl Gateway {
 
     /// Makes the payments that the shards are waiting for and reports the outcomes to them. Returns the
     /// status of each.
-    pub(super) async fn pay_for_receivables(&self, call: &Call) -> Result<Payments, ServeError> {
+    pub(super) async fn pay_for_receivables(
+        &self,
+        call: &CallContext,
+    ) -> Result<PaymentStatusesById, ServeError> {
         self.pay_for_receivables_on(None, call).await
     }
 
@@ -308,9 +316,9 @@ impl Gateway {
     async fn pay_for_receivables_on(
         &self,
         only: Option<Vec<GroupId>>,
-        call: &Call,
-    ) -> Result<Payments, ServeError> {
-        let mut payments = Payments::new();
+        call: &CallContext,
+    ) -> Result<PaymentStatusesById, ServeError> {
+        let mut payments = PaymentStatusesById::new();
         if self.context.router.directory().shards.len() < 2 {
             return Ok(payments);
         }
@@ -341,13 +349,13 @@ impl Gateway {
     /// Value-dates each due payment to the day at whose end the debtor's shard requested it, as within a
     /// single shard. It is posted later, by which time more days may have been closed. Accounts that earn no
     /// interest need no value date, and the interest of a closed month does not change.
-    async fn set_value_dates(&self, paid: Vec<&Transfer>, call: &Call) -> Result<(), ServeError> {
+    async fn set_value_dates(&self, paid: Vec<&Transfer>, call: &CallContext) -> Result<(), ServeError> {
         let claims: BTreeSet<u128> = paid.iter().map(|payment| payment.user_data_128).collect();
         if claims.is_empty() {
             return Ok(());
         }
         let claims = Report::Receivables(claims.into_iter().collect());
-        let found = self.documents(&claims, &call.leaders_only()).await?;
+        let found = self.collect_report_documents(&claims, &call.leaders_only()).await?;
         let read = |json: String| serde_json::from_str::<ReceivableResponse>(&json).ok();
         let assignments =
             found.into_iter().flatten().flatten().filter_map(read).flat_map(|document| document.handovers);
@@ -374,19 +382,19 @@ impl Gateway {
         &self,
         group: GroupId,
         due: &[Transfer],
-        call: &Call,
-    ) -> Result<Payments, ServeError> {
-        let parts = batch_split::ordered_payments(&self.context.router.directory(), due)
+        call: &CallContext,
+    ) -> Result<PaymentStatusesById, ServeError> {
+        let parts = batch_split::group_payments_by_payer_shard(&self.context.router.directory(), due)
             .map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));
-        let mut payments = Payments::new();
+        let mut payments = PaymentStatusesById::new();
         let mut orders = Vec::with_capacity(due.len());
         for (payment, result) in due.iter().zip(results.ok_or_else(malformed_response)?) {
             let status = CreateTransferStatus::from_number(result.status).ok_or_else(malformed_response)?;
             payments.insert(payment.id.get(), status);
-            if payment.code.get() == REMAINDER_CODE {
+            if payment.code.get() == RULE_REMAINDER_TRANSFER_CODE {
                 continue;
             }
             let action = ReceivableAction::Settle { id: payment.id.get(), is_paid: is_paid(status) };

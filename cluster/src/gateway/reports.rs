@@ -1,9 +1,9 @@
 //! Statements and reports across all shards: each shard produces its part, and the parts are merged.
 
-use super::all_shards::{describe_ids, sum};
+use super::all_shards::{describe_ids, sum_bank_account_parts};
 use super::merged_statement::{self, ShardCursors, ShardPage};
 use super::reading_scope::ReadingScope;
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::directory::command_content::report_operation;
 use crate::error::ServeError;
 use crate::peer_request::{self, ShardQuery};
@@ -14,7 +14,7 @@ use fen_api::{records, reports, wire};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::reply::RawJson;
 use fen_json::report::{Report, ReportSubject};
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalance};
 use fen_ledger::statement::LINES_MAX;
 use fen_raft::GroupId;
@@ -41,7 +41,7 @@ fn audit_subject(report: &Report) -> String {
     let kind = match report.subject() {
         ReportSubject::Account => "account",
         ReportSubject::Receivable => "receivable",
-        ReportSubject::Loan if report.home().is_some() => "loans of account",
+        ReportSubject::Loan if report.routing_account().is_some() => "loans of account",
         ReportSubject::Loan => "loan",
         ReportSubject::Decision => "decision",
         ReportSubject::Model => return "all models".to_owned(),
@@ -61,13 +61,13 @@ fn hide_limits(scope: &ReadingScope, json: &mut String) {
     };
     customer.ledger = 0;
     (customer.day_max, customer.year_max, customer.balance_max, customer.owed_max) = Default::default();
-    (customer.paid_today, customer.paid_this_year) = (Minor(0), Minor(0));
+    (customer.paid_today, customer.paid_this_year) = (MinorUnits(0), MinorUnits(0));
     if let Ok(redacted) = serde_json::to_string(&agreements) {
         *json = redacted;
     }
 }
 
-fn read<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
+fn decode_shard_response<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
     peer_request::decode_message(response).map_err(ServeError::Unavailable)
 }
 
@@ -76,7 +76,7 @@ impl Gateway {
     pub(super) async fn report(
         &self,
         report: &Report,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<Option<RawJson>>, ServeError> {
         Self::set_audit_subject(|| audit_subject(report));
         let (mut scope, mut narrowed) = (self.read_scope(report_operation(report)), report.clone());
@@ -87,7 +87,7 @@ impl Gateway {
             products.retain(|product| filter.product_ids.as_ref().is_none_or(|ids| ids.contains(product)));
             filter.product_ids = Some(products);
         }
-        let mut pages = self.documents(&narrowed, call).await?;
+        let mut pages = self.collect_report_documents(&narrowed, call).await?;
         match scope {
             None => {}
             Some(scope) if report.subject() == ReportSubject::Loan => {
@@ -102,7 +102,7 @@ impl Gateway {
                 }
             }
         }
-        report.join(pages).map_err(|_| malformed_response())
+        report.merge_shard_results(pages).map_err(|_| malformed_response())
     }
 
     /// Removes the documents outside the caller's grants, based on the ledger that a document specifies or
@@ -111,11 +111,11 @@ impl Gateway {
         &self,
         scope: &ReadingScope,
         pages: &mut [Vec<Option<String>>],
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let owner = |json: &str| serde_json::from_str::<DocumentOwner>(json).unwrap_or_default();
         let accounts = pages.iter().flatten().flatten().filter_map(|json| owner(json).account());
-        let ledgers = self.ledgers(accounts.collect(), call).await?;
+        let ledgers = self.fetch_account_currencies(accounts.collect(), call).await?;
         for document in pages.iter_mut().flatten() {
             let is_out_of_scope = |json: &mut String| {
                 let owner = owner(json);
@@ -132,7 +132,7 @@ impl Gateway {
     pub(crate) async fn statement(
         &self,
         request: wire::StatementRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Statement, ServeError> {
         let account = records::wide(request.account_id);
         Self::set_audit_subject(|| format!("account {account}"));
@@ -140,7 +140,9 @@ impl Gateway {
             return Ok(wire::Statement::default());
         }
         match &self.home_shards(account)?[..] {
-            [shard] => read(self.read_shard(*shard, &ShardQuery::Statement(request), call).await?),
+            [shard] => {
+                decode_shard_response(self.read_shard(*shard, &ShardQuery::Statement(request), call).await?)
+            }
             shards => self.merged_statement(shards, request, call).await,
         }
     }
@@ -149,7 +151,7 @@ impl Gateway {
         &self,
         shards: &[GroupId],
         request: wire::StatementRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Statement, ServeError> {
         let limit = if request.limit == 0 { LINES_MAX } else { request.limit.min(LINES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -174,22 +176,23 @@ impl Gateway {
         &self,
         shards: &[GroupId],
         request: &wire::StatementRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<ShardPage>, ServeError> {
         let cursors = &ShardCursors::parse(&request.after).map_err(ServeError::Rejected)?;
         let requests = shards.iter().map(|shard| async move {
-            let after = cursors.of(shard.0);
+            let after = cursors.cursor_of_shard(shard.0);
             let query =
                 wire::StatementRequest { after: after.clone().unwrap_or_default(), ..request.clone() };
             let page: wire::Statement =
-                read(self.read_shard(*shard, &ShardQuery::Statement(query), call).await?)?;
+                decode_shard_response(self.read_shard(*shard, &ShardQuery::Statement(query), call).await?)?;
             // The shard's balance at the start of its page is the closing balance of what was already
             // returned.
             let before = match cursors.prior_balances_request(shard.0, request) {
                 None => page.opening,
                 Some(query) => {
-                    let previous_page: wire::Statement =
-                        read(self.read_shard(*shard, &ShardQuery::Statement(query), call).await?)?;
+                    let previous_page: wire::Statement = decode_shard_response(
+                        self.read_shard(*shard, &ShardQuery::Statement(query), call).await?,
+                    )?;
                     previous_page.closing
                 }
             };
@@ -202,7 +205,7 @@ impl Gateway {
     pub(crate) async fn loan_statement(
         &self,
         request: wire::LoanStatementRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Option<wire::LoanStatement>, ServeError> {
         Self::set_audit_subject(|| format!("loan {}", records::wide(request.loan_id)));
         let ids = wire::Ids { ids: request.loan_id.into_iter().collect() };
@@ -214,9 +217,11 @@ impl Gateway {
         }
         let shards = self.shards_of_object(IdKind::Loan, records::wide(request.loan_id), call).await?;
         for (group, response) in self.query_shards(shards, &ShardQuery::LoansHere(ids), call).await? {
-            if !read::<wire::Ids>(response)?.ids.is_empty() {
-                return read(self.read_shard(group, &ShardQuery::LoanStatement(request), call).await?)
-                    .map(Some);
+            if !decode_shard_response::<wire::Ids>(response)?.ids.is_empty() {
+                return decode_shard_response(
+                    self.read_shard(group, &ShardQuery::LoanStatement(request), call).await?,
+                )
+                .map(Some);
             }
         }
         Ok(None)
@@ -227,7 +232,7 @@ impl Gateway {
     pub(crate) async fn general_ledger(
         &self,
         request: wire::GeneralLedgerRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::GeneralLedger, ServeError> {
         let mut balance = TrialBalance::default();
         let mut bank_accounts: BTreeMap<u128, wire::Account> = BTreeMap::new();
@@ -237,7 +242,9 @@ impl Gateway {
             }
             for account in part.own {
                 let id = records::wide(account.id);
-                let total = bank_accounts.get(&id).map_or(Ok(account), |other| sum(other, &account))?;
+                let total = bank_accounts
+                    .get(&id)
+                    .map_or(Ok(account), |other| sum_bank_account_parts(other, &account))?;
                 bank_accounts.insert(id, total);
             }
         }
@@ -252,7 +259,7 @@ impl Gateway {
     }
 
     /// Returns the loan portfolio of all shards.
-    pub(crate) async fn portfolio(&self, call: &Call) -> Result<Portfolio, ServeError> {
+    pub(crate) async fn portfolio(&self, call: &CallContext) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
         let scope = self.read_scope(Operation::ReadSums);
         for (_group, mut part) in self.query_all_as::<wire::Portfolio>(&ShardQuery::Portfolio, call).await? {
@@ -269,13 +276,16 @@ impl Gateway {
     }
 
     /// Returns the day-end status across all shards.
-    pub(crate) async fn day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
+    pub(crate) async fn day_end_status(&self, call: &CallContext) -> Result<DayEndStatus, ServeError> {
         merge_day_ends(self.query_all(&ShardQuery::DayEndStatus, call).await?)
     }
 
     /// Returns the day-end status of the shards that are not down. Clients read the business date from it before
     /// they show a statement or disburse a loan.
-    pub(super) async fn reachable_day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
+    pub(super) async fn reachable_day_end_status(
+        &self,
+        call: &CallContext,
+    ) -> Result<DayEndStatus, ServeError> {
         merge_day_ends(self.query_reachable(&ShardQuery::DayEndStatus, call).await?)
     }
 }
@@ -283,7 +293,7 @@ impl Gateway {
 fn merge_day_ends(responses: Vec<(GroupId, Bytes)>) -> Result<DayEndStatus, ServeError> {
     let mut total: Option<DayEndStatus> = None;
     for (_group, response) in responses {
-        let part = reports::day_end(&read(response)?);
+        let part = reports::day_end(&decode_shard_response(response)?);
         match &mut total {
             None => total = Some(part),
             Some(sum) => reports::include_day_end(sum, &part),

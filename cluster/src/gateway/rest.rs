@@ -26,7 +26,7 @@ mod workflows;
 
 use crate::config::REQUEST_MB_MAX;
 use crate::error::{ServeError, client_message, code_headers};
-use crate::gateway::{Call, ExecuteError, Gateway, RETRY_MS};
+use crate::gateway::{CallContext, ExecuteError, Gateway, OVERLOAD_RETRY_DELAY_MS};
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{DefaultBodyLimit, Path, RawPathParams, RawQuery, Request, State};
@@ -39,19 +39,19 @@ use commands::ParsedCommand;
 use fen_api::{AGE_KEY, ErrorCode, READ_KEY, TIMEOUT_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::{FieldError, Json, Path as Place, quote_large_numbers, write_text};
+use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_json_string};
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
-use parameters::Parameter;
+use parameters::RestQueryParameter;
 use reports::ReportQuery;
 use std::time::Duration;
-use workflows::{read, write};
+use workflows::{workflow_get_route, workflow_post_route};
 
 const BODY_BYTES_MAX: usize = REQUEST_MB_MAX << 20;
 /// The header that requests integers that can exceed 2^53 as strings.
-const NUMBERS_KEY: &str = "fen-numbers";
+const NUMBER_ENCODING_HEADER: &str = "fen-numbers";
 /// The default number of account entries returned.
-const DEFAULT_LIMIT: &str = "100";
+const ACCOUNT_ENTRIES_LIMIT_DEFAULT: &str = "100";
 
 /// Builds the router for all REST paths.
 pub(crate) fn routes(gateway: Gateway) -> Router {
@@ -66,7 +66,7 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
     });
     writes
         .merge(bank_routes())
-        .route("/v1/commands", post(command))
+        .route("/v1/commands", post(handle_exec_line))
         .route("/v1/accounts", command_route("create_accounts"))
         .route("/v1/accounts/{id}", lookup_route("lookup_positions"))
         .route("/v1/accounts/{id}/transfers", account_entries_route("get_account_transfers"))
@@ -77,29 +77,41 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .route("/v1/limits", command_route("set_limits"))
         .route("/v1/chains/post", command_route("post_pending_chains"))
         .route("/v1/chains/void", command_route("void_pending_chains"))
-        .route("/v1/records/accounts", post(records::accounts))
-        .route("/v1/records/transfers", post(records::transfers))
-        .route("/v1/records/statuses", get(records::statuses))
+        .route("/v1/records/accounts", post(records::create_packed_accounts))
+        .route("/v1/records/transfers", post(records::post_packed_transfers))
+        .route("/v1/records/statuses", get(records::list_status_names))
         .route("/v1/products", command_route("put_product"))
         .route("/v1/products/{id}", lookup_route("lookup_products"))
         .route("/v1/deposit-products", command_route("put_deposit_product"))
         .route("/v1/loans/{what}", post(loan_event))
         .route("/v1/loans/{what}/statement", json_route(parameters::LOAN_STATEMENT, reports::loan_statement))
         .route("/v1/day-ends", json_route(&[], reports::day_end_status).merge(command_route("day_end")))
-        .route("/v1/feed", get(reports::feed))
+        .route("/v1/feed", get(reports::stream_change_feed))
         .route("/v1/general-ledger", json_route(parameters::GENERAL_LEDGER, reports::general_ledger))
         .route("/v1/portfolio", json_route(&[], reports::portfolio))
-        .route("/v1/search/transfers", json_route(parameters::SEARCH_TRANSFERS, history::transfers))
-        .route("/v1/search/accounts", json_route(parameters::SEARCH_ACCOUNTS, history::accounts))
+        .route(
+            "/v1/search/transfers",
+            json_route(parameters::SEARCH_TRANSFERS, history::handle_transfer_search),
+        )
+        .route("/v1/search/accounts", json_route(parameters::SEARCH_ACCOUNTS, history::handle_account_search))
         .route("/v1/turnover", json_route(parameters::TURNOVER, history::turnover))
         .route("/v1/export/transfers", get(history::export_transfers))
         .route("/v1/export/accounts", get(history::export_accounts))
-        .route("/v1/proof/heads", json_route(parameters::HEADS, history::heads))
-        .route("/v1/proof/inclusion", json_route(parameters::INCLUSION, history::inclusion))
-        .route("/v1/proof/consistency", json_route(parameters::CONSISTENCY, history::consistency))
+        .route(
+            "/v1/proof/heads",
+            json_route(parameters::HISTORY_HEADS_PARAMETERS, history::handle_history_heads),
+        )
+        .route(
+            "/v1/proof/inclusion",
+            json_route(parameters::INCLUSION_PROOF_PARAMETERS, history::handle_inclusion_proof),
+        )
+        .route(
+            "/v1/proof/consistency",
+            json_route(parameters::CONSISTENCY_PROOF_PARAMETERS, history::handle_consistency_proof),
+        )
         .route("/v1/trial-balance", json_route(&[], reports::trial_balance))
         .route("/v1/openapi.json", get(openapi::serve_description))
-        .layer(from_fn(exact_numbers))
+        .layer(from_fn(apply_number_encoding))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .method_not_allowed_fallback(async || {
             error(
@@ -113,48 +125,73 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
 
 /// Builds the router for customer records, access control, documents and payment files.
 fn bank_routes() -> Router<Gateway> {
-    let customer = json_route(&[], customers::lookup).merge(post_route(customers::put));
+    let customer =
+        json_route(&[], customers::lookup_customer).merge(post_route(customers::put_customer_details));
     let description =
         json_route(&[], customers::lookup_description).merge(post_route(customers::put_description));
     let notes = json_route(&[], customers::list_contact_notes).merge(post_route(customers::add_contact_note));
-    let vouchers =
-        read(parameters::DAYS, general_ledger::list_vouchers).merge(write(&[], general_ledger::post_voucher));
-    let statement = read(parameters::STATEMENT_DOCUMENT, workflows::statement);
-    let files =
-        read(&[], workflows::list_files).merge(write(parameters::SUBMIT_FILE, workflows::submit_file));
+    let vouchers = workflow_get_route(parameters::DATE_RANGE_PARAMETERS, general_ledger::list_vouchers)
+        .merge(workflow_post_route(&[], general_ledger::post_voucher));
+    let statement = workflow_get_route(parameters::STATEMENT_DOCUMENT, workflows::download_statement);
+    let files = workflow_get_route(&[], workflows::list_files)
+        .merge(workflow_post_route(parameters::SUBMIT_FILE, workflows::submit_file));
     Router::new()
         .route("/v1/customers/{id}", customer)
-        .route("/v1/customers/{id}/erase", write(&[], workflows::erase_customer))
+        .route("/v1/customers/{id}/erase", workflow_post_route(&[], workflows::erase_customer))
         .route("/v1/customers/{id}/contact-notes", notes)
         .route("/v1/vouchers", vouchers)
-        .route("/v1/vouchers/{id}/reverse", write(&[], general_ledger::reverse_voucher))
-        .route("/v1/accounting/balance-sheet", read(parameters::DAY, general_ledger::balance_sheet))
-        .route("/v1/accounting/income-statement", read(parameters::DAYS, general_ledger::income_statement))
-        .route("/v1/accounting/journal", read(parameters::DAY, general_ledger::journal))
-        .route("/v1/customers/search", post_route(customers::search))
+        .route("/v1/vouchers/{id}/reverse", workflow_post_route(&[], general_ledger::reverse_voucher))
+        .route(
+            "/v1/accounting/balance-sheet",
+            workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::balance_sheet),
+        )
+        .route(
+            "/v1/accounting/income-statement",
+            workflow_get_route(parameters::DATE_RANGE_PARAMETERS, general_ledger::income_statement),
+        )
+        .route(
+            "/v1/accounting/journal",
+            workflow_get_route(parameters::SINGLE_DATE_PARAMETERS, general_ledger::journal),
+        )
+        .route("/v1/customers/search", post_route(customers::search_customers))
         .route("/v1/transfers/{id}/description", description)
         .route("/v1/proposals", json_route(parameters::PROPOSALS, access::list_proposals))
         .route("/v1/proposals/{id}", json_route(&[], access::lookup_proposal))
         .route("/v1/proposals/{id}/approve", post_route(access::approve))
         .route("/v1/proposals/{id}/withdraw", post_route(access::withdraw))
-        .route("/v1/grants", json_route(&[], access::list_grants).merge(post_route(access::grant)))
-        .route("/v1/grants/revoke", post_route(access::revoke))
-        .route("/v1/audit", json_route(parameters::AUDIT, access::audit))
+        .route(
+            "/v1/grants",
+            json_route(&[], access::list_grants).merge(post_route(access::handle_grant_role)),
+        )
+        .route("/v1/grants/revoke", post_route(access::handle_revoke_role))
+        .route("/v1/audit", json_route(parameters::AUDIT, access::query_audit_stream))
         .route("/v1/accounts/{id}/documents/statement", statement)
-        .route("/v1/loans/{what}/documents/schedule", read(parameters::DOCUMENT, workflows::schedule))
-        .route("/v1/loans/{what}/documents/reminder", read(parameters::DOCUMENT, workflows::reminder))
-        .route("/v1/transfers/{id}/documents/receipt", read(parameters::DOCUMENT, workflows::receipt))
+        .route(
+            "/v1/loans/{what}/documents/schedule",
+            workflow_get_route(parameters::DOCUMENT, workflows::download_schedule),
+        )
+        .route(
+            "/v1/loans/{what}/documents/reminder",
+            workflow_get_route(parameters::DOCUMENT, workflows::download_reminder),
+        )
+        .route(
+            "/v1/transfers/{id}/documents/receipt",
+            workflow_get_route(parameters::DOCUMENT, workflows::download_receipt),
+        )
         .route("/v1/payment-files", files)
-        .route("/v1/payment-files/{id}", read(&[], workflows::lookup_file))
-        .route("/v1/payment-files/{id}/approve", write(&[], workflows::approve_file))
-        .route("/v1/payment-files/{id}/cancel", write(&[], workflows::cancel_file))
-        .route("/v1/payment-files/{id}/resume", write(&[], workflows::resume_file))
-        .route("/v1/payment-files/{id}/report", read(parameters::FILE_REPORT, workflows::file_report))
+        .route("/v1/payment-files/{id}", workflow_get_route(&[], workflows::lookup_file))
+        .route("/v1/payment-files/{id}/approve", workflow_post_route(&[], workflows::approve_file))
+        .route("/v1/payment-files/{id}/cancel", workflow_post_route(&[], workflows::cancel_file))
+        .route("/v1/payment-files/{id}/resume", workflow_post_route(&[], workflows::resume_file))
+        .route(
+            "/v1/payment-files/{id}/report",
+            workflow_get_route(parameters::FILE_REPORT, workflows::file_report),
+        )
 }
 
-/// Middleware that converts numbers in the response to the form requested by [`NUMBERS_KEY`].
-async fn exact_numbers(request: Request, next: Next) -> Response {
-    match request.headers().get(NUMBERS_KEY).map(HeaderValue::as_bytes) {
+/// Middleware that converts numbers in the response to the form requested by [`NUMBER_ENCODING_HEADER`].
+async fn apply_number_encoding(request: Request, next: Next) -> Response {
+    match request.headers().get(NUMBER_ENCODING_HEADER).map(HeaderValue::as_bytes) {
         None => return next.run(request).await,
         Some(b"text") => {}
         Some(_) => {
@@ -183,10 +220,10 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
 }
 
 /// Reads the timeout and read consistency from the request headers.
-fn call_from_headers(headers: &HeaderMap) -> Call {
+fn call_from_headers(headers: &HeaderMap) -> CallContext {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
     let timeout = text(TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
-    Call::with_consistency(timeout, text(READ_KEY))
+    CallContext::with_consistency(timeout, text(READ_KEY))
 }
 
 fn json(status: StatusCode, body: String) -> Response {
@@ -209,14 +246,14 @@ pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
 /// Builds an error response: `{"error": {"field", "reason", "code"}}` and the code's own field, if any.
 fn coded_error(status: StatusCode, code: ErrorCode, field: &str, reason: &str) -> Response {
     let mut body = "{\"error\":{\"field\":".to_owned();
-    write_text(&mut body, field);
+    write_json_string(&mut body, field);
     body.push_str(",\"reason\":");
-    write_text(&mut body, client_message(code, reason));
+    write_json_string(&mut body, client_message(code, reason));
     body.push_str(",\"code\":");
-    write_text(&mut body, code.name());
+    write_json_string(&mut body, code.name());
     if let Some((name, value)) = code.field() {
         body.push(',');
-        write_text(&mut body, name);
+        write_json_string(&mut body, name);
         body.push(':');
         body.push_str(&value.to_string());
     }
@@ -267,7 +304,7 @@ fn error_response(failure: &ExecuteError) -> Response {
     if status == StatusCode::SERVICE_UNAVAILABLE {
         // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
-        response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(RETRY_MS));
+        response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(OVERLOAD_RETRY_DELAY_MS));
     }
     if *failure == ServeError::Busy {
         response.extensions_mut().insert(Overloaded);
@@ -276,7 +313,11 @@ fn error_response(failure: &ExecuteError) -> Response {
 }
 
 /// Executes a command and returns its reply line.
-async fn dispatch(gateway: &Gateway, command: ParsedCommand, call: &Call) -> Result<String, ExecuteError> {
+async fn dispatch(
+    gateway: &Gateway,
+    command: ParsedCommand,
+    call: &CallContext,
+) -> Result<String, ExecuteError> {
     Box::pin(gateway.dispatch(command?, call)).await
 }
 
@@ -314,11 +355,15 @@ fn single_result(reply: &str) -> Response {
     }
 }
 
-async fn post_as(op: &str, gateway: &Gateway, headers: &HeaderMap, body: &[u8]) -> Response {
+async fn execute_body_as_op(op: &str, gateway: &Gateway, headers: &HeaderMap, body: &[u8]) -> Response {
     execute_command(gateway, headers, commands::from_body(op, body), ok_json).await
 }
 
-async fn command(State(gateway): State<Gateway>, headers: HeaderMap, FullBody(body): FullBody) -> Response {
+async fn handle_exec_line(
+    State(gateway): State<Gateway>,
+    headers: HeaderMap,
+    FullBody(body): FullBody,
+) -> Response {
     match std::str::from_utf8(&body) {
         Ok(line) => execute_command(&gateway, &headers, commands::from_line(line), ok_json).await,
         Err(_) => error(StatusCode::BAD_REQUEST, "", "the body is not UTF-8"),
@@ -328,15 +373,15 @@ async fn command(State(gateway): State<Gateway>, headers: HeaderMap, FullBody(bo
 /// Creates a POST handler whose body is a `fen exec` command without its `op` field.
 fn command_route(op: &'static str) -> MethodRouter<Gateway> {
     post(async move |State(gateway): State<Gateway>, headers: HeaderMap, FullBody(body): FullBody| {
-        post_as(op, &gateway, &headers, &body).await
+        execute_body_as_op(op, &gateway, &headers, &body).await
     })
 }
 
 /// A request to an endpoint that returns JSON.
 #[derive(Clone, Copy)]
-struct PageRequest<'a> {
+struct JsonEndpointRequest<'a> {
     gateway: &'a Gateway,
-    call: &'a Call,
+    call: &'a CallContext,
     /// The id in the path, if there is one.
     id: &'a str,
     query: &'a ReportQuery<'a>,
@@ -345,12 +390,12 @@ struct PageRequest<'a> {
 }
 
 /// A JSON response body, or `None` if the id does not exist.
-type PageResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
+type JsonEndpointResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
 
 /// Creates a GET handler that returns JSON and accepts the given query parameters.
 fn json_route(
-    parameters: &'static [Parameter],
-    handler: fn(PageRequest<'_>) -> PageResponse<'_>,
+    parameters: &'static [RestQueryParameter],
+    handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>,
 ) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
@@ -361,7 +406,8 @@ fn json_route(
             let id = path.iter().next().map_or("", |(_, id)| id);
             let result = match ReportQuery::of(query.as_deref(), parameters) {
                 Ok(query) => {
-                    handler(PageRequest { gateway: &gateway, call, id, query: &query, body: &[] }).await
+                    handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &[] })
+                        .await
                 }
                 Err(invalid) => Err(invalid),
             };
@@ -371,7 +417,7 @@ fn json_route(
 }
 
 /// Creates a POST handler that returns JSON and accepts no query parameters.
-fn post_route(handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<Gateway> {
+fn post_route(handler: fn(JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_>) -> MethodRouter<Gateway> {
     post(
         async move |State(gateway): State<Gateway>,
                     path: RawPathParams,
@@ -382,7 +428,8 @@ fn post_route(handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<
             let id = path.iter().next().map_or("", |(_, id)| id);
             let result = match ReportQuery::of(query.as_deref(), &[]) {
                 Ok(query) => {
-                    handler(PageRequest { gateway: &gateway, call, id, query: &query, body: &body }).await
+                    handler(JsonEndpointRequest { gateway: &gateway, call, id, query: &query, body: &body })
+                        .await
                 }
                 Err(invalid) => Err(invalid),
             };
@@ -394,13 +441,13 @@ fn post_route(handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<
 /// Executes a command that lists records of an account. Returns `None` if the account does not exist.
 async fn list_of_account(
     gateway: &Gateway,
-    call: &Call,
+    call: &CallContext,
     account: u128,
     command: ParsedCommand,
 ) -> Result<Option<String>, ExecuteError> {
     let reply = dispatch(gateway, command, call).await?;
     if reply.ends_with("\"results\":[]}") {
-        let ids = super::execute::ids(std::iter::once(account));
+        let ids = super::execute::to_wire_ids(std::iter::once(account));
         if gateway.lookup_accounts(&ids, call).await?.found.iter().all(|found| found.account.is_none()) {
             return Ok(None);
         }
@@ -422,7 +469,7 @@ async fn loan_event(
             &format!("unknown loan event; expected one of {known_ops}"),
         );
     }
-    post_as(&op, &gateway, &headers, &body).await
+    execute_body_as_op(&op, &gateway, &headers, &body).await
 }
 
 /// Looks up one id. The id is passed to the command as a string, so that it is validated as in `fen exec`.
@@ -431,7 +478,7 @@ async fn lookup_one(op: &str, gateway: &Gateway, headers: &HeaderMap, id: &str) 
     if let Err(invalid) = fen_json::id(&Json::Text(id.into()), &Place::Root.field("id")) {
         return error_response(&ExecuteError::Invalid(invalid));
     }
-    execute_command(gateway, headers, commands::lookup(op, id), |reply| single_result(&reply)).await
+    execute_command(gateway, headers, commands::lookup_command(op, id), |reply| single_result(&reply)).await
 }
 
 fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
@@ -470,7 +517,7 @@ async fn report(
                     commands::parameter_value(query.text(parameter.name)?, parameter.kind == "bool"),
                 ))
             });
-            let command = commands::report(route.op, path_id, values.collect());
+            let command = commands::report_command(route.op, path_id, values.collect());
             execute_command(&gateway, &headers, command, |reply| single_result(&reply)).await
         }
         ReportParameters::Ids => lookup_one(route.op, &gateway, &headers, path_id).await,
@@ -481,7 +528,7 @@ async fn report(
             match fen_json::id(&Json::Text(path_id.into()), &Place::Root.field("id")) {
                 Err(invalid) => error_response(&ExecuteError::Invalid(invalid)),
                 Ok(account) => {
-                    let command = commands::of_account(route.op, account);
+                    let command = commands::account_report_command(route.op, account);
                     let call = call_from_headers(&headers);
                     reports::json_response(list_of_account(&gateway, &call, account, command).await, &call)
                 }
@@ -503,7 +550,7 @@ fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
                 Err(invalid) => return error_response(&invalid),
             };
             let (call, query) = (call_from_headers(&headers), query.unwrap_or_default());
-            let pairs = reports::pairs(&query);
+            let pairs = reports::split_query_string(&query);
             let limit = pairs.iter().find(|(name, _)| *name == "limit").map(|(_, value)| &**value);
             if let Err(invalid) = reports::parse_limit(limit) {
                 return error_response(&invalid);
@@ -542,7 +589,8 @@ mod tests {
 
     #[test]
     fn overload_rejections_are_counted_as_busy() {
-        let outcome = |error| crate::gateway::outcome::outcome(&error_response(&ExecuteError::Serve(error)));
+        let outcome =
+            |error| crate::gateway::outcome::call_outcome_label(&error_response(&ExecuteError::Serve(error)));
         assert_eq!(outcome(ServeError::Busy), "busy");
         assert_eq!(outcome(ServeError::Unavailable("no leader".to_owned())), "unavailable");
     }

@@ -1,9 +1,9 @@
 //! Sends each report only to the shards that own its subjects.
 
 use super::locate::locates_by_home;
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
-use crate::node::router::gather::all_parts;
+use crate::node::router::gather::require_all_parts;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
@@ -15,22 +15,22 @@ use futures_util::future::join_all;
 use std::collections::BTreeMap;
 
 /// The JSON documents of a report, with `None` for each id that does not exist.
-type Documents = Vec<Option<String>>;
+type ReportDocuments = Vec<Option<String>>;
 
 /// Builds a report about some ids.
-type ReportOf = fn(Vec<u128>) -> Report;
+type ReportConstructor = fn(Vec<u128>) -> Report;
 
 /// Returns the query for a report. It is forwarded in the same text form that clients use.
 fn query_of(report: &Report) -> ShardQuery {
     if let Report::Loans(ids) = report {
         // Nodes of the first releases support only this form of the query.
-        ShardQuery::Loans(super::execute::ids(ids.iter().copied()))
+        ShardQuery::Loans(super::execute::to_wire_ids(ids.iter().copied()))
     } else {
-        ShardQuery::Report(wire::Command { json: report.line() })
+        ShardQuery::Report(wire::Command { json: report.to_request_line() })
     }
 }
 
-fn decode(response: Bytes) -> Result<Documents, ServeError> {
+fn decode(response: Bytes) -> Result<ReportDocuments, ServeError> {
     let part: wire::LoanDocuments =
         peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
     Ok(part.found.into_iter().map(|found| found.json).collect())
@@ -41,8 +41,12 @@ fn accounts(ids: Vec<u128>) -> Vec<AccountId> {
 }
 
 impl Gateway {
-    /// Collects a report's documents from the shards that can have results, as lists for [`Report::join`].
-    pub(super) async fn documents(&self, report: &Report, call: &Call) -> Result<Vec<Documents>, ServeError> {
+    /// Collects a report's documents from the shards that can have results, as lists for [`Report::merge_shard_results`].
+    pub(super) async fn collect_report_documents(
+        &self,
+        report: &Report,
+        call: &CallContext,
+    ) -> Result<Vec<ReportDocuments>, ServeError> {
         let directory = self.context.router.directory();
         let is_sharded = directory.shards.len() > 1;
         let responses = match report {
@@ -109,11 +113,11 @@ impl Gateway {
     async fn by_account(
         &self,
         accounts: &[AccountId],
-        report_of: ReportOf,
-        call: &Call,
-    ) -> Result<Vec<Documents>, ServeError> {
+        report_of: ReportConstructor,
+        call: &CallContext,
+    ) -> Result<Vec<ReportDocuments>, ServeError> {
         let ids: Vec<u128> = accounts.iter().map(|account| account.get()).collect();
-        let indexes = self.indexes_by_shard(&super::execute::ids(ids.iter().copied()))?;
+        let indexes = self.indexes_by_shard(&super::execute::to_wire_ids(ids.iter().copied()))?;
         Ok(vec![self.fetch_documents(&ids, indexes, report_of, call).await?])
     }
 
@@ -122,11 +126,11 @@ impl Gateway {
         kind: IdKind,
         ids: &[u128],
         report_of: impl Fn(Vec<u128>) -> Report,
-        call: &Call,
-    ) -> Result<Vec<Documents>, ServeError> {
+        call: &CallContext,
+    ) -> Result<Vec<ReportDocuments>, ServeError> {
         let directory = self.context.router.directory();
         let wanted = ids.iter().map(|id| (*id, None)).collect();
-        let shards = self.locate(&directory, kind, wanted, call).await?;
+        let shards = self.locate_owning_shards(&directory, kind, wanted, call).await?;
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
         for (index, id) in ids.iter().enumerate() {
             if let Some(group) = shards.get(id) {
@@ -154,15 +158,15 @@ impl Gateway {
         ids: &[u128],
         indexes: BTreeMap<GroupId, Vec<usize>>,
         report_of: impl Fn(Vec<u128>) -> Report,
-        call: &Call,
-    ) -> Result<Documents, ServeError> {
+        call: &CallContext,
+    ) -> Result<ReportDocuments, ServeError> {
         let mut reads = Vec::with_capacity(indexes.len());
         for (group, indexes) in &indexes {
             let query = query_of(&report_of(indexes.iter().map(|index| ids[*index]).collect()));
             reads.push(async move { self.read_shard(*group, &query, call).await });
         }
-        let responses = all_parts(join_all(reads).await)?;
-        let mut documents: Documents = vec![None; ids.len()];
+        let responses = require_all_parts(join_all(reads).await)?;
+        let mut documents: ReportDocuments = vec![None; ids.len()];
         for (indexes, response) in indexes.values().zip(responses) {
             let part = decode(response)?;
             if part.len() != indexes.len() {

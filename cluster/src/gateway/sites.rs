@@ -1,15 +1,15 @@
 //! Operator commands for a two-site deployment, and the calls that a fenced site still serves after a
 //! failover.
 
-use super::gauges::{Gauges, label, seconds};
-use super::{Call, Gateway, cross_shard_transfers, status};
+use super::gauges::{Gauges, format_ms_as_seconds, label};
+use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::shard::caller::Caller;
 use axum::http::HeaderValue;
 use axum::response::Response;
-use fen_access::Mode;
+use fen_access::EnforcementMode;
 use fen_api::wire::change::What;
 use fen_api::{AGE_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
@@ -45,11 +45,16 @@ pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
 }
 
 /// Adds the Prometheus gauges for standby lag and fencing.
-pub(super) fn add_metrics(context: &NodeContext, gauges: &mut Gauges) {
+pub(super) fn add_standby_gauges(context: &NodeContext, gauges: &mut Gauges) {
     if let Some(standby) = context.standby_status(&context.router.directory()) {
         let help = "On a standby site: age of the oldest change that has not been replicated yet";
         let site = label("site", &standby.site);
-        gauges.put_labelled("fen_standby_behind_seconds", help, site, seconds(standby.behind_ms));
+        gauges.put_labelled(
+            "fen_standby_behind_seconds",
+            help,
+            site,
+            format_ms_as_seconds(standby.behind_ms),
+        );
     }
     if context.router.fence().is_some() {
         gauges.put_single(
@@ -61,9 +66,9 @@ pub(super) fn add_metrics(context: &NodeContext, gauges: &mut Gauges) {
 }
 
 impl Gateway {
-    async fn change_site(&self, change: SiteChange, call: &Call) -> Result<(), ServeError> {
+    async fn change_site(&self, change: SiteChange, call: &CallContext) -> Result<(), ServeError> {
         let change = DirectoryChange::Site(Box::new(change));
-        self.context.router.change(&change, call.deadline).await?;
+        self.context.router.submit_directory_change(&change, call.deadline).await?;
         self.context.router.latest_directory(call.deadline).await.map(drop)
     }
 
@@ -72,9 +77,9 @@ impl Gateway {
         &self,
         request: wire::PromoteRequest,
         accept_data_loss: bool,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), Status> {
-        let directory = self.context.router.latest_directory(call.deadline).await.map_err(status)?;
+        let directory = self.context.router.latest_directory(call.deadline).await.map_err(to_grpc_status)?;
         if directory.standby.is_none()
             && directory.takeover.as_ref().is_some_and(|takeover| takeover.site == request.site)
         {
@@ -91,11 +96,11 @@ impl Gateway {
         let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
         self.change_site(SiteChange::Promote { by: requested_by, at: self.now_ms(), accept_data_loss }, call)
             .await
-            .map_err(status)?;
+            .map_err(to_grpc_status)?;
         let directory = self.context.router.directory();
         let awaits_approval =
             directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
-        if awaits_approval && directory.access.mode() == Mode::Closed {
+        if awaits_approval && directory.access.mode() == EnforcementMode::Closed {
             return Err(Status::permission_denied(
                 "awaiting approval: a second operator must run the same command within an hour",
             ));
@@ -105,7 +110,7 @@ impl Gateway {
     }
 
     /// Fences this site, so that it stops serving clients.
-    pub(super) async fn fence(&self, request: wire::FenceRequest, call: &Call) -> Result<(), Status> {
+    pub(super) async fn fence(&self, request: wire::FenceRequest, call: &CallContext) -> Result<(), Status> {
         let cluster_id = self.context.cluster_id();
         let is_own =
             u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
@@ -115,7 +120,7 @@ impl Gateway {
             return Err(Status::invalid_argument(reason));
         }
         let fence = SiteFence { site: request.site, term: request.term };
-        self.change_site(SiteChange::Fence(fence), call).await.map_err(status)?;
+        self.change_site(SiteChange::Fence(fence), call).await.map_err(to_grpc_status)?;
         self.record_operator_action("site fenced: it no longer serves clients");
         Ok(())
     }
@@ -124,14 +129,14 @@ impl Gateway {
     pub(super) async fn lost_changes(
         &self,
         request: wire::LostRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::LostReply, ServeError> {
         if self.context.router.fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
             return Err(ServeError::Rejected(reason.to_owned()));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
-        let mut pages = self.feed(&request)?;
+        let mut pages = self.start_change_feed(&request)?;
         let mut reply = wire::LostReply::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
         while !reply.is_end && records.len() + reply.accounts.len() + reply.expired.len() < LOST_PAGE_MAX {

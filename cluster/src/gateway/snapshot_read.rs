@@ -21,7 +21,7 @@
 //!
 //! **Limits.** A cut needs behaviour version 6 and shards that accept writes. Tested in `tests/cross_shard.rs`.
 
-use super::{Call, Gateway, malformed_response};
+use super::{CallContext, Gateway, malformed_response};
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
@@ -44,15 +44,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The first lead for reading accounts. It must cover one request to a shard's leader.
-const ACCOUNTS_LEAD: Duration = Duration::from_millis(10);
+const ACCOUNT_CUT_LEAD_TIME: Duration = Duration::from_millis(10);
 /// The first lead for a trial balance, which a follower serves and which is costly to repeat.
 const TRIAL_BALANCE_LEAD: Duration = Duration::from_millis(40);
 /// The factor by which the lead grows after a miss, and its limit.
-const LEAD_GROWTH: u32 = 3;
-const LEAD_MAX: Duration = Duration::from_secs(2);
+const CUT_LEAD_GROWTH_FACTOR: u32 = 3;
+const CUT_LEAD_TIME_MAX: Duration = Duration::from_secs(2);
 
 /// The part of each shard in a cut.
-type Cut = BTreeMap<GroupId, CutPart>;
+type CutPartsByShard = BTreeMap<GroupId, CutPart>;
 
 /// The accounts that each shard returned, with their indexes in the request.
 type AccountParts = Vec<(Vec<usize>, wire::Accounts)>;
@@ -71,7 +71,7 @@ impl Gateway {
     pub(super) async fn accounts_at_cut(
         &self,
         ids: &wire::Ids,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Option<AccountParts>, ServeError> {
         if !call.wants_snapshot || accounts_by_shard(&self.context.router.directory(), ids).len() < 2 {
             return Ok(None);
@@ -99,7 +99,7 @@ impl Gateway {
     pub(super) async fn general_ledger_parts(
         &self,
         request: wire::GeneralLedgerRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::GeneralLedgerPart)>, ServeError> {
         let query = ShardQuery::GeneralLedger(request);
         let cut = match request.as_of {
@@ -124,7 +124,7 @@ impl Gateway {
     /// Returns each shard's part of the totals by ledger.
     pub(super) async fn totals_parts(
         &self,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
         let Some(cut) = self.sums_at_cut(ShardQuery::TotalsAtCut, call).await? else {
             return self.query_all_as(&ShardQuery::Totals, call).await;
@@ -142,8 +142,8 @@ impl Gateway {
     async fn sums_at_cut(
         &self,
         query: fn(CutRequest) -> ShardQuery,
-        call: &Call,
-    ) -> Result<Option<Cut>, ServeError> {
+        call: &CallContext,
+    ) -> Result<Option<CutPartsByShard>, ServeError> {
         // This node's copy of the directory suffices, so that the report does not need the directory's leader.
         let directory = self.context.router.directory();
         if call.allows_replica_reads
@@ -161,7 +161,7 @@ impl Gateway {
     }
 
     /// Returns why the cluster cannot provide a cut, if it cannot.
-    async fn cut_obstacle(&self, call: &Call) -> Result<Option<String>, ServeError> {
+    async fn cut_obstacle(&self, call: &CallContext) -> Result<Option<String>, ServeError> {
         if let Some(reason) = self.context.router.read_only_reason() {
             return Ok(Some(reason));
         }
@@ -171,9 +171,13 @@ impl Gateway {
     }
 
     /// Reads a cut, with the payers of transfers in flight adjusted to the payees' side.
-    fn read_cut<'a>(&'a self, read: CutRead<'a>, call: &'a Call) -> BoxFuture<'a, Result<Cut, ServeError>> {
+    fn read_cut<'a>(
+        &'a self,
+        read: CutRead<'a>,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<CutPartsByShard, ServeError>> {
         Box::pin(async move {
-            let mut lead = if read.accounts.is_some() { ACCOUNTS_LEAD } else { TRIAL_BALANCE_LEAD };
+            let mut lead = if read.accounts.is_some() { ACCOUNT_CUT_LEAD_TIME } else { TRIAL_BALANCE_LEAD };
             loop {
                 let (directory, started) = (self.context.router.directory(), Instant::now());
                 match self.attempt_cut(read, &directory, lead, call).await {
@@ -181,9 +185,11 @@ impl Gateway {
                         self.adjust_payers(&mut cut, &directory, call).await?;
                         return Ok(cut);
                     }
-                    Err(ServeError::Busy) if Instant::now() + lead * LEAD_GROWTH < call.deadline => {
-                        tokio::time::sleep_until(started + ACCOUNTS_LEAD).await;
-                        lead = (lead * LEAD_GROWTH).min(LEAD_MAX);
+                    Err(ServeError::Busy)
+                        if Instant::now() + lead * CUT_LEAD_GROWTH_FACTOR < call.deadline =>
+                    {
+                        tokio::time::sleep_until(started + ACCOUNT_CUT_LEAD_TIME).await;
+                        lead = (lead * CUT_LEAD_GROWTH_FACTOR).min(CUT_LEAD_TIME_MAX);
                     }
                     Err(error) => return Err(error),
                 }
@@ -197,8 +203,8 @@ impl Gateway {
         read: CutRead<'_>,
         directory: &Directory,
         lead: Duration,
-        call: &Call,
-    ) -> Result<Cut, ServeError> {
+        call: &CallContext,
+    ) -> Result<CutPartsByShard, ServeError> {
         let lead_ns = u64::try_from(lead.as_nanos()).unwrap_or(u64::MAX);
         let log_time = self.context.router.clocks().next_log_time().saturating_add(lead_ns);
         let due = Instant::now() + lead;
@@ -225,7 +231,7 @@ impl Gateway {
         &self,
         group: GroupId,
         (log_time, due): (u64, Instant),
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         tokio::time::sleep_until(due).await;
         // The request carries this node's log time to the shard's leader.
@@ -238,9 +244,9 @@ impl Gateway {
     /// outside the cut is left as it is.
     async fn adjust_payers(
         &self,
-        cut: &mut Cut,
+        cut: &mut CutPartsByShard,
         directory: &Directory,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let mut by_target: BTreeMap<GroupId, Vec<InFlightTransfer>> = BTreeMap::new();
         for transfer in cut.values().flat_map(|part| &part.in_flight) {
@@ -274,7 +280,7 @@ impl Gateway {
         target: GroupId,
         clock: u64,
         transfers: Vec<InFlightTransfer>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<(InFlightTransfer, InFlightTransfer)>, ServeError> {
         let mut sides = Vec::with_capacity(transfers.len());
         for chunk in transfers.chunks(EVENTS_MAX) {

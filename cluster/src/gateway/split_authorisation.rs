@@ -7,7 +7,7 @@
 //! **Limit.** Each shard authorises its part again in log order. If the grants or the facts change in between,
 //! one shard can reject its part after another has executed its own.
 
-use super::{Call, Gateway};
+use super::{CallContext, Gateway};
 use crate::command_subjects;
 use crate::compat_0_2_0_3::decode_denial;
 use crate::error::ServeError;
@@ -18,7 +18,7 @@ use crate::shard::books::{WRONG_SHARD, parse_rejection};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use fen_access::check::EffectivePermissions;
-use fen_access::{Mode, Permission};
+use fen_access::{EnforcementMode, Permission};
 use fen_api::wire;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanAction;
@@ -42,7 +42,7 @@ fn depends_on_shard(permissions: &EffectivePermissions, kind_number: u16, body: 
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => false,
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
             let has_limits = is_scoped(Permission::Pay);
-            command_subjects::records::<Transfer>(body).any(|event| {
+            command_subjects::iter_packed_records::<Transfer>(body).any(|event| {
                 (has_limits && event.flags.intersects(resolves)) || reversed_payment_id(&event).is_some()
             })
         }
@@ -62,15 +62,17 @@ impl Gateway {
         &self,
         kind_number: u16,
         parts: Vec<(GroupId, &[u8])>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(), ServeError> {
         let Some(caller) = Caller::current().filter(|_| parts.len() > 1) else { return Ok(()) };
         let directory = self.context.router.directory();
-        let is_active = directory.access.mode() == Mode::Closed
+        let is_active = directory.access.mode() == EnforcementMode::Closed
             && Behaviour::new(directory.behaviour).authorises_requests_as_a_whole();
         let Some(identity) = caller.logged_identity().filter(|_| is_active) else { return Ok(()) };
-        let permissions =
-            caller.principal.as_ref().and_then(|principal| directory.access.holders().get(principal));
+        let permissions = caller
+            .principal
+            .as_ref()
+            .and_then(|principal| directory.access.permission_table().get(principal));
         let is_decided = permissions.is_some_and(|permissions| {
             !parts.iter().any(|(_, body)| depends_on_shard(permissions, kind_number, body))
         });

@@ -2,8 +2,8 @@
 
 mod chain_ends;
 
-use super::{Call, Gateway, malformed_response, not_bootstrapped};
-use crate::directory::batch_split::{self, Parts, Unrouted};
+use super::{CallContext, Gateway, malformed_response, not_bootstrapped};
+use crate::directory::batch_split::{self, BatchPartsByShard, UnroutedTransfers};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -27,7 +27,12 @@ type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;
 
 impl Gateway {
     /// Submits accounts or transfers as packed records and returns packed results.
-    pub(super) async fn submit_records(&self, kind_number: u16, records: Bytes, call: &Call) -> SubmitReply {
+    pub(super) async fn submit_records(
+        &self,
+        kind_number: u16,
+        records: Bytes,
+        call: &CallContext,
+    ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         if records.len() != events * RECORD_BYTES {
             return Err(ServeError::Rejected(format!(
@@ -46,7 +51,7 @@ impl Gateway {
             .await
     }
 
-    async fn submit_admitted(&self, kind_number: u16, records: Bytes, call: &Call) -> SubmitReply {
+    async fn submit_admitted(&self, kind_number: u16, records: Bytes, call: &CallContext) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         let directory = self.context.router.directory();
         match &directory.shards[..] {
@@ -56,7 +61,8 @@ impl Gateway {
                 Ok((bytes, Some(leader)))
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
-                let parts = batch_split::accounts(&directory, &records).map_err(ServeError::Rejected)?;
+                let parts = batch_split::split_accounts_by_shard(&directory, &records)
+                    .map_err(ServeError::Rejected)?;
                 let responses = self.submit_parts(kind_number, parts, call).await?;
                 Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
             }
@@ -92,7 +98,7 @@ impl Gateway {
         group: GroupId,
         kind_number: u16,
         body: Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<(Bytes, NodeId), ServeError> {
         let request = PeerRequest::Submit(PackedCommand { kind: kind_number, body });
         let response = self.context.router.request(group, &request, call.deadline).await;
@@ -105,8 +111,8 @@ impl Gateway {
     pub(super) async fn submit_parts(
         &self,
         kind_number: u16,
-        parts: Parts,
-        call: &Call,
+        parts: BatchPartsByShard,
+        call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
         let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
         self.authorise_parts(kind_number, bodies, call).await?;
@@ -144,13 +150,17 @@ impl Gateway {
     pub(super) async fn submit_with_receipts(
         &self,
         records: Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Receipts, ServeError> {
         let content = CommandContent::Records(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
         self.authorize_and_run(content, call, || self.receipts_admitted(&records, call)).await
     }
 
-    async fn receipts_admitted(&self, records: &Bytes, call: &Call) -> Result<wire::Receipts, ServeError> {
+    async fn receipts_admitted(
+        &self,
+        records: &Bytes,
+        call: &CallContext,
+    ) -> Result<wire::Receipts, ServeError> {
         let directory = self.context.router.directory();
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_resolutions(&directory, records, call).await?;
@@ -175,15 +185,20 @@ impl Gateway {
     pub(super) async fn submit_openings(
         &self,
         records: Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Openings, ServeError> {
         let content = CommandContent::Records(kind::OPEN_ACCOUNTS, &records);
         self.authorize_and_run(content, call, || self.openings_admitted(&records, call)).await
     }
 
-    async fn openings_admitted(&self, records: &Bytes, call: &Call) -> Result<wire::Openings, ServeError> {
+    async fn openings_admitted(
+        &self,
+        records: &Bytes,
+        call: &CallContext,
+    ) -> Result<wire::Openings, ServeError> {
         let directory = self.context.router.directory();
-        let (events, parts) = batch_split::openings(&directory, records).map_err(ServeError::Rejected)?;
+        let (events, parts) =
+            batch_split::split_openings_by_shard(&directory, records).map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::OPEN_ACCOUNTS, parts, call).await?;
         let openings = merge_responses(events, &responses, |part: wire::Openings| part.openings)?;
         Ok(wire::Openings { openings })
@@ -193,15 +208,20 @@ impl Gateway {
     pub(super) async fn submit_limits(
         &self,
         records: Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::Results, ServeError> {
         let content = CommandContent::Records(kind::SET_LIMITS, &records);
         self.authorize_and_run(content, call, || self.limits_admitted(&records, call)).await
     }
 
-    async fn limits_admitted(&self, records: &Bytes, call: &Call) -> Result<wire::Results, ServeError> {
+    async fn limits_admitted(
+        &self,
+        records: &Bytes,
+        call: &CallContext,
+    ) -> Result<wire::Results, ServeError> {
         let directory = self.context.router.directory();
-        let (events, parts) = batch_split::limits(&directory, records).map_err(ServeError::Rejected)?;
+        let (events, parts) =
+            batch_split::split_limit_changes_by_shard(&directory, records).map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::SET_LIMITS, parts, call).await?;
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })
@@ -211,7 +231,7 @@ impl Gateway {
     pub(super) async fn submit_chain_ends(
         &self,
         records: Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::ChainResults, ServeError> {
         let content = CommandContent::Records(kind::END_CHAINS, &records);
         self.authorize_and_run(content, call, || self.chain_ends_admitted(&records, call)).await
@@ -225,7 +245,7 @@ impl Gateway {
         orders: Vec<(GroupId, T)>,
         kind_number: u16,
         encode: impl Fn(Vec<T>) -> Vec<u8>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let count = orders.len();
         let mut parts: BTreeMap<GroupId, (Vec<usize>, Vec<T>)> = BTreeMap::new();
@@ -258,7 +278,7 @@ fn record_outcome<T>(response: &Result<T, ServeError>) {
 }
 
 /// Builds the receipts of events that were not sent to any shard.
-fn receipts_of(unroutable: &Unrouted) -> Bytes {
+fn receipts_of(unroutable: &UnroutedTransfers) -> Bytes {
     let receipt = |status: CreateTransferStatus| wire::Receipt {
         status: u32::from(status.number()),
         name: status.name().to_owned(),

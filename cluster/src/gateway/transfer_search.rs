@@ -4,7 +4,7 @@
 
 use super::{malformed_response, not_bootstrapped};
 use crate::error::ServeError;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::{records, wire};
 use fen_book::{Transfer, TransferId};
@@ -16,18 +16,18 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
 /// The stored records with one id, by shard.
-pub(super) type Matches = BTreeMap<GroupId, Transfer>;
+pub(super) type TransferMatchesByShard = BTreeMap<GroupId, Transfer>;
 
 /// Returns the matches of each id. Once every id has a record that `is_wanted` accepts, the remaining shards
 /// have `grace` to respond, and those that fail or take longer are left out.
 pub(super) async fn search_transfers(
-    router: &Router,
+    router: &ShardRouter,
     ids: &[TransferId],
     is_wanted: fn(&Transfer) -> bool,
     grace: Duration,
     deadline: Instant,
-) -> Result<Vec<Matches>, ServeError> {
-    let mut found = vec![Matches::new(); ids.len()];
+) -> Result<Vec<TransferMatchesByShard>, ServeError> {
+    let mut found = vec![TransferMatchesByShard::new(); ids.len()];
     if ids.is_empty() {
         return Ok(found);
     }
@@ -69,7 +69,11 @@ pub(super) async fn search_transfers(
     }
 }
 
-fn add_matches(found: &mut [Matches], group: GroupId, part: wire::Transfers) -> Result<(), ServeError> {
+fn add_matches(
+    found: &mut [TransferMatchesByShard],
+    group: GroupId,
+    part: wire::Transfers,
+) -> Result<(), ServeError> {
     if part.found.len() != found.len() {
         return Err(malformed_response());
     }

@@ -2,7 +2,7 @@
 //! with each other, and so are shards. Loans are verified in separate calls, a batch at a time, because
 //! folding their events is slow and payments must continue in between.
 
-use super::{Call, Gateway, not_bootstrapped};
+use super::{CallContext, Gateway, not_bootstrapped};
 use crate::directory::SkippedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
@@ -18,13 +18,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The delay between two rounds while replicas are at different log positions.
-const RETRY_DELAY: Duration = Duration::from_millis(100);
+const VERIFY_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// The maximum number of rounds to wait for replicas to converge before comparing them as they are.
-const ROUNDS_MAX: u32 = 20;
+const CONVERGENCE_ROUNDS_MAX: u32 = 20;
 /// The interval over which a shard's write rate is measured.
 const RATE_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 /// The part of a call's deadline reserved for comparing replicas after their history is recalculated.
-const COMPARISON_RESERVE: Duration = Duration::from_secs(20);
+const COMPARISON_TIME_RESERVE: Duration = Duration::from_secs(20);
 /// A replica that has not responded after this long is considered busy. One that rejects the request or is
 /// down fails sooner.
 const BUSY_THRESHOLD: Duration = Duration::from_secs(30);
@@ -35,7 +35,10 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Gateway {
     /// Returns the audit results of all replicas and any inconsistencies between them, and the codes of those.
-    pub(super) async fn verify(&self, call: &Call) -> Result<(wire::VerifyReply, Vec<Finding>), ServeError> {
+    pub(super) async fn verify(
+        &self,
+        call: &CallContext,
+    ) -> Result<(wire::VerifyReply, Vec<Finding>), ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped());
@@ -48,7 +51,7 @@ impl Gateway {
             .shards
             .iter()
             .flat_map(|shard| shard.holders.iter().map(|node| (NodeId(*node), GroupId(shard.group))));
-        let until = call.deadline.checked_sub(COMPARISON_RESERVE).unwrap_or(call.deadline);
+        let until = call.deadline.checked_sub(COMPARISON_TIME_RESERVE).unwrap_or(call.deadline);
         let recalculated = join_all(replicas.map(|replica| self.recalculate_history(replica, until))).await;
         if recalculated.contains(&false) {
             return Err(ServeError::Unavailable("replicas are still recalculating their history".to_owned()));
@@ -85,7 +88,7 @@ impl Gateway {
     pub(super) async fn verify_loans(
         &self,
         request: wire::VerifyLoansRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::VerifyLoansReply, ServeError> {
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let shard_query = ShardQuery::AuditLives(request);
@@ -181,10 +184,10 @@ impl Gateway {
     ) -> Result<Bytes, ServeError> {
         loop {
             let result = self.context.router.query_replica(node, group, shard_query, deadline).await;
-            if result.is_ok() || Instant::now() + RETRY_DELAY >= until {
+            if result.is_ok() || Instant::now() + VERIFY_RETRY_DELAY >= until {
                 return result;
             }
-            tokio::time::sleep(RETRY_DELAY).await;
+            tokio::time::sleep(VERIFY_RETRY_DELAY).await;
         }
     }
 
@@ -230,12 +233,13 @@ impl Gateway {
             let is_converged = replicas
                 .windows(2)
                 .all(|pair| (pair[0].commands, &pair[0].digest) == (pair[1].commands, &pair[1].digest));
-            let is_last_round = round >= ROUNDS_MAX || Instant::now() + RETRY_DELAY >= deadline;
+            let is_last_round =
+                round >= CONVERGENCE_ROUNDS_MAX || Instant::now() + VERIFY_RETRY_DELAY >= deadline;
             if !is_converged && !is_last_round {
-                tokio::time::sleep(RETRY_DELAY).await;
+                tokio::time::sleep(VERIFY_RETRY_DELAY).await;
                 continue;
             }
-            errors.extend(differences(group, &replicas, after_index.is_none()));
+            errors.extend(find_replica_inconsistencies(group, &replicas, after_index.is_none()));
             return (replicas, errors);
         }
         (Vec::new(), Vec::new())
@@ -256,7 +260,11 @@ fn skipped_command_message(listed: &SkippedCommand) -> wire::PassedOver {
 
 /// Returns the inconsistencies between the replicas of one shard. While the log is idle, all caught-up
 /// replicas must be at the same position.
-fn differences(group: GroupId, replicas: &[wire::MemberAudit], is_idle: bool) -> Vec<Finding> {
+fn find_replica_inconsistencies(
+    group: GroupId,
+    replicas: &[wire::MemberAudit],
+    is_idle: bool,
+) -> Vec<Finding> {
     let mut errors = Vec::new();
     let mut report = |code, message| errors.push(Finding::new(code, message).in_shard(group.0));
     for (position, one) in replicas.iter().enumerate() {
@@ -307,7 +315,8 @@ mod tests {
             digest: vec![digest; 32],
             ..wire::MemberAudit::default()
         };
-        let compare = |replicas: &[wire::MemberAudit]| differences(GroupId(1), replicas, false);
+        let compare =
+            |replicas: &[wire::MemberAudit]| find_replica_inconsistencies(GroupId(1), replicas, false);
         assert!(compare(&[replica(1, 9, 7), replica(2, 9, 7), replica(3, 9, 7)]).is_empty());
         let found = compare(&[replica(1, 9, 7), replica(2, 9, 8), replica(3, 9, 7)]);
         assert_eq!(found.len(), 2, "{found:?}");
@@ -315,6 +324,8 @@ mod tests {
         assert_eq!((found[0].code, found[0].shard), (FindingCode::ReplicasDiverged, Some(1)));
         let unaligned = [replica(1, 9, 7), replica(2, 10, 8)];
         assert!(compare(&unaligned)[0].message.contains("could not be compared"));
-        assert!(differences(GroupId(1), &unaligned, true)[0].message.contains("replicas differ"));
+        assert!(
+            find_replica_inconsistencies(GroupId(1), &unaligned, true)[0].message.contains("replicas differ")
+        );
     }
 }

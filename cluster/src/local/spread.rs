@@ -57,7 +57,11 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns an error if a node does not respond.
-    pub async fn spread(&self, shards: u32, timeout: Duration) -> Result<bool, LocalError> {
+    pub async fn spread_replicas_and_leaders(
+        &self,
+        shards: u32,
+        timeout: Duration,
+    ) -> Result<bool, LocalError> {
         let (client, deadline) = (self.client()?, Instant::now() + timeout);
         let nodes: Vec<u64> = self.nodes.iter().map(|node| node.config.node).collect();
         while Instant::now() < deadline {

@@ -20,11 +20,11 @@ use crate::shard::kind;
 use crate::shard::skipped::FailedCommand;
 use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog};
 use fen_access::check::ApprovalRole;
-use fen_access::day_sums::DaySum;
+use fen_access::day_sums::DailyTotal;
 use fen_access::principal::PrincipalKind;
 use fen_access::role::Permission;
-use fen_access::token::Issuer;
-use fen_access::{Mode, Operation, Principal, Proposal, Rejection};
+use fen_access::token::TokenValidator;
+use fen_access::{AccessDenial, EnforcementMode, Operation, Principal, Proposal};
 use fen_book::loan::command::LoanCommand;
 use fen_net::{CertificateId, LogRateLimiter};
 use std::borrow::Cow;
@@ -39,7 +39,7 @@ use tokio::sync::OwnedMutexGuard;
 const AUDIT_DIRECTORY: &str = "audit";
 
 /// A per-user lock, so that only one call at a time reads and updates that user's daily totals.
-type DailyTotalsLock = Arc<tokio::sync::Mutex<Vec<DaySum>>>;
+type DailyTotalsLock = Arc<tokio::sync::Mutex<Vec<DailyTotal>>>;
 
 /// The maximum number of users whose daily totals are cached.
 const CACHED_USERS_MAX: usize = 4_096;
@@ -85,7 +85,7 @@ impl NodeAccess {
     }
 
     /// Returns the trusted token issuer, if any.
-    pub(crate) fn issuer(&self) -> Option<&Issuer> {
+    pub(crate) fn issuer(&self) -> Option<&TokenValidator> {
         self.issuer.as_ref().map(|watched| &*watched.issuer)
     }
 
@@ -120,7 +120,7 @@ impl NodeAccess {
     }
 
     /// Logs, once a minute, a call that would be rejected if grants were enforced.
-    pub(crate) fn warn(&self, caller: &Caller, rejection: &str) {
+    pub(crate) fn warn_unenforced_rejection(&self, caller: &Caller, rejection: &str) {
         caller.record_rejection(rejection.to_owned());
         if let Some(times) = self.repeats.count(rejection.to_owned()) {
             tracing::warn!(
@@ -139,7 +139,7 @@ impl NodeAccess {
     }
 
     /// Locks a user's daily totals, so that only one call at a time checks them.
-    pub(crate) async fn lock_daily_totals(&self, person: &Principal) -> OwnedMutexGuard<Vec<DaySum>> {
+    pub(crate) async fn lock_daily_totals(&self, person: &Principal) -> OwnedMutexGuard<Vec<DailyTotal>> {
         let user_lock = {
             let mut daily_totals = self.daily_totals.lock().unwrap_or_else(PoisonError::into_inner);
             if daily_totals.len() >= CACHED_USERS_MAX {
@@ -192,7 +192,7 @@ impl NodeAccess {
 
     /// Audits a call. Completed payments are omitted because the ledger records them, and so are cluster
     /// status reads, which are public.
-    pub(crate) fn audit_call(&self, caller: &Caller, mode: Mode, call: String, outcome: &str) {
+    pub(crate) fn audit_call(&self, caller: &Caller, mode: EnforcementMode, call: String, outcome: &str) {
         let Some(audit) = &self.audit else { return };
         let notes = caller.details();
         let permission = notes.operation.map(Operation::permission);
@@ -204,9 +204,9 @@ impl NodeAccess {
             caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_routine = match permission {
             Some(Permission::Anyone) => notes.operation != Some(Operation::LogIn),
-            Some(Permission::Pay) => !is_person || mode == Mode::Open,
+            Some(Permission::Pay) => !is_person || mode == EnforcementMode::Open,
             None => true,
-            Some(_) => mode == Mode::Open && !is_access_operation,
+            Some(_) => mode == EnforcementMode::Open && !is_access_operation,
         };
         if is_routine && outcome == "answered" && notes.rejection_reason.is_empty() {
             return;
@@ -245,7 +245,7 @@ pub(crate) fn forbidden(rejection: impl ToString) -> ServeError {
 }
 
 /// Returns the version of a directory's grants, or `None` if the ledger's log does not record callers yet.
-pub(crate) fn known_grants(directory: &Directory) -> Option<u32> {
+pub(crate) fn known_grants_version(directory: &Directory) -> Option<u32> {
     (directory.behaviour >= LEAVING_SINCE).then(|| directory.access.grants_version())
 }
 
@@ -269,7 +269,8 @@ pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
         matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_) | PeerRequest::Batch(_));
     match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
         Some(identity) => {
-            let behalf = CallerContext { caller: identity.name().clone(), grants_version: identity.grants() };
+            let behalf =
+                CallerContext { caller: identity.name().clone(), grants_version: identity.grants_version() };
             Cow::Owned(PeerRequest::OnBehalfOf(behalf, Box::new(request.clone())))
         }
         None => Cow::Borrowed(request),
@@ -311,7 +312,7 @@ pub(crate) fn reauthorise(
     let principal = behalf.caller.parse::<Principal>().ok();
     let has_newer_grants =
         access.grants_version() > behalf.grants_version && directory.behaviour < GRANTS_SINCE;
-    if access.mode() != Mode::Closed || !has_newer_grants || principal.is_none() {
+    if access.mode() != EnforcementMode::Closed || !has_newer_grants || principal.is_none() {
         return Ok(());
     }
     let facts = GatewayFacts::of(directory);
@@ -334,7 +335,7 @@ pub(crate) fn reauthorise(
     };
     match decision {
         // The peer has already enforced the approval.
-        Ok(()) | Err(Rejection::NeedsApproval { .. }) => Ok(()),
+        Ok(()) | Err(AccessDenial::NeedsApproval { .. }) => Ok(()),
         Err(rejection) => Err(forbidden(rejection)),
     }
 }

@@ -31,11 +31,11 @@ mod tests;
 
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
-pub use fetch::{BackupOutcome, SnapshotSource, take, take_checked};
+pub use fetch::{BackupOutcome, SnapshotSource, take_and_verify_backup, take_backup};
 pub use point_in_time::{RestorePoint, is_archived_without};
-pub use restore::{Restored, is_partially_restored, restore, restore_standby, restore_until};
-pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecovery, recover_shard};
-pub use span::{RestorableSpan, span};
+pub use restore::{RestoreOutcome, is_partially_restored, restore, restore_standby, restore_until};
+pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecoveryRequest, recover_shard};
+pub use span::{RestorableSpan, find_restorable_span};
 
 use crate::config::Config;
 use data_encoding::HEXLOWER;
@@ -50,7 +50,7 @@ use storage::BackupStorage;
 use thiserror::Error;
 
 /// The format version of the manifest.
-const VERSION: u32 = 1;
+const MANIFEST_FORMAT_VERSION: u32 = 1;
 
 /// An error in taking or restoring a backup.
 #[derive(Debug, Error)]
@@ -90,11 +90,11 @@ struct Manifest {
     cluster: String,
     /// The hash of the encoded cluster directory.
     directory: String,
-    shards: Vec<ShardPart>,
+    shards: Vec<ManifestShardEntry>,
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
-struct ShardPart {
+struct ManifestShardEntry {
     group: u32,
     /// The hash of the contents list of the shard's snapshot.
     contents: String,
@@ -102,7 +102,7 @@ struct ShardPart {
 
 /// The progress of a backup or restore.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Progress {
+pub struct BackupProgress {
     /// The total size of the backup in bytes, as far as it is known.
     pub bytes: u64,
     /// The bytes stored so far, including those that already existed.
@@ -112,7 +112,7 @@ pub struct Progress {
 }
 
 /// A progress callback, which may be called from any thread.
-pub type ProgressCallback<'a> = dyn Fn(Progress) + Sync + 'a;
+pub type ProgressCallback<'a> = dyn Fn(BackupProgress) + Sync + 'a;
 
 fn hash_of(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
@@ -204,7 +204,7 @@ impl BackupDirectory {
     fn reject_mixed_encryption(&self) -> Result<(), BackupError> {
         let Some(last) = self.backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
-        let path = self.contents(&manifest.directory);
+        let path = self.contents_list_path(&manifest.directory);
         if !self.storage.read(&path).is_ok_and(|bytes| keys::is_sealed(&bytes)) {
             return Ok(());
         }
@@ -219,16 +219,16 @@ impl BackupDirectory {
         Err(BackupError::Rejected(format!("{}: {reason}", self.path.display())))
     }
 
-    fn contents(&self, hash: &str) -> PathBuf {
+    fn contents_list_path(&self, hash: &str) -> PathBuf {
         self.path.join("contents").join(hash)
     }
 
-    fn page(&self, hash: [u8; 16]) -> PathBuf {
+    fn page_path(&self, hash: [u8; 16]) -> PathBuf {
         let name = HEXLOWER.encode(&hash);
         self.path.join("pages").join(&name[..2]).join(name)
     }
 
-    fn segment(&self, name: &str) -> PathBuf {
+    fn segment_path(&self, name: &str) -> PathBuf {
         self.path.join("segments").join(name)
     }
 
@@ -236,7 +236,7 @@ impl BackupDirectory {
     /// and last, so keys that decrypt the cluster directory can decrypt the whole backup.
     fn store_contents(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
         let hash = hash_of(bytes);
-        let path = self.contents(&hash);
+        let path = self.contents_list_path(&hash);
         let is_same: &ContentCheck<'_> = &|stored| stored == bytes;
         let size = bytes.len() as u64;
         let is_stored = match scope {
@@ -252,7 +252,7 @@ impl BackupDirectory {
     }
 
     fn read_contents(&self, hash: &str) -> Result<Vec<u8>, BackupError> {
-        let path = self.contents(hash);
+        let path = self.contents_list_path(hash);
         let bytes = self.read(&path)?;
         if hash_of(&bytes) == hash {
             Ok(bytes)
@@ -290,9 +290,11 @@ impl BackupDirectory {
         }
         let manifest: Manifest = serde_json::from_slice(&text)
             .map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
-        if manifest.version > VERSION {
-            let reason =
-                format!("{name} has version {}; this release supports up to {VERSION}", manifest.version);
+        if manifest.version > MANIFEST_FORMAT_VERSION {
+            let reason = format!(
+                "{name} has version {}; this release supports up to {MANIFEST_FORMAT_VERSION}",
+                manifest.version
+            );
             return Err(BackupError::Rejected(reason));
         }
         Ok(manifest)
@@ -301,7 +303,7 @@ impl BackupDirectory {
 
 /// Returns the Raft membership for the nodes with these configurations, which contain their peer addresses.
 fn peers(configs: &[&Config]) -> fen_raft::Members {
-    let address = |config: &Config| config.entry().map(|entry| entry.peer_address).ok();
+    let address = |config: &Config| config.node_entry().map(|entry| entry.peer_address).ok();
     let peer = |config: &&Config| Some((config.node_id(), fen_raft::Peer { address: address(config)? }));
     configs.iter().filter_map(peer).collect()
 }

@@ -4,33 +4,34 @@
 
 use crate::config::Config;
 use crate::error::NodeError;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use fen_net::{Credentials, NetError, NodeId, Pem, certificate_names, node_name};
 use std::time::Duration;
 use tokio::sync::watch;
 
 /// Interval at which the files are reread.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const CERTIFICATE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Polls the files until the node stops.
-pub(crate) async fn watch(
+pub(crate) async fn watch_certificate_files(
     mut settings: watch::Receiver<Config>,
     credentials: Option<Credentials>,
-    router: Router,
+    router: ShardRouter,
 ) {
     let Some(credentials) = credentials else { return };
     warn_if_ca_key_present(&settings.borrow());
     let mut last_warning = String::new();
     loop {
         // Wake immediately if the configuration was reloaded.
-        if let Ok(Err(_stopped)) = tokio::time::timeout(POLL_INTERVAL, settings.changed()).await {
+        if let Ok(Err(_stopped)) = tokio::time::timeout(CERTIFICATE_POLL_INTERVAL, settings.changed()).await {
             return;
         }
         let config = settings.borrow_and_update().clone();
         let (credentials, directory) = (credentials.clone(), router.directory());
         // Read on a blocking thread, so that a hung disk blocks no other task.
-        let reload =
-            tokio::task::spawn_blocking(move || renew(&config, &credentials, directory.access.revoked()));
+        let reload = tokio::task::spawn_blocking(move || {
+            reload_credentials(&config, &credentials, directory.access.revocation_lists_pem())
+        });
         match reload.await {
             Ok(Ok(is_new)) => {
                 if is_new {
@@ -52,8 +53,8 @@ pub(crate) async fn watch(
 
 /// Reloads the credentials. `revoked` is the revocation list stored in the cluster, applied in addition to
 /// the configured file.
-fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bool, NodeError> {
-    let pem = config.pem()?;
+fn reload_credentials(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bool, NodeError> {
+    let pem = config.read_tls_credentials()?;
     let own_name = node_name(NodeId(config.node));
     if let Some(pem) = &pem
         && !certificate_names(&pem.certificate).contains(&own_name)

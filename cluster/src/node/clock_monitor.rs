@@ -6,7 +6,7 @@
 //! balancer, probe all nodes.
 
 use super::clocks::{ClockSample, Clocks, SKEW_MAX_NS, nanoseconds};
-use super::router::Router;
+use super::router::ShardRouter;
 use fen_net::NodeId;
 use fen_raft::{ReplicationGroup, StateMachine};
 use futures_util::future::join_all;
@@ -15,21 +15,21 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Interval between comparisons.
-const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
+const CLOCK_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a peer to report its clock.
-const PEER_TIMEOUT: Duration = Duration::from_millis(400);
+const PEER_CLOCK_TIMEOUT: Duration = Duration::from_millis(400);
 /// The number of peers that are probed in rotation in each round.
-const ROTATING_PEERS: usize = 2;
+const ROTATING_PEERS_PER_ROUND: usize = 2;
 
 /// Returns the peers to probe in a round: those that `is_watched` selects, and the next few of the others.
 fn peers_of_round(peers: &[u64], round: usize, is_watched: impl Fn(u64) -> bool) -> BTreeSet<u64> {
     let (watched, others): (Vec<u64>, Vec<u64>) = peers.iter().partition(|peer| is_watched(**peer));
-    let first = round.wrapping_mul(ROTATING_PEERS).checked_rem(others.len()).unwrap_or(0);
-    watched.iter().chain(others.iter().cycle().skip(first).take(ROTATING_PEERS)).copied().collect()
+    let first = round.wrapping_mul(ROTATING_PEERS_PER_ROUND).checked_rem(others.len()).unwrap_or(0);
+    watched.iter().chain(others.iter().cycle().skip(first).take(ROTATING_PEERS_PER_ROUND)).copied().collect()
 }
 
 /// Compares this node's clock with those of this round's peers.
-async fn compare(clocks: &Clocks, router: &Router, round: usize) {
+async fn compare_peer_clocks(clocks: &Clocks, router: &ShardRouter, round: usize) {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
     let watches_all = watched.is_empty() || watched.contains(&local);
@@ -46,7 +46,7 @@ async fn compare(clocks: &Clocks, router: &Router, round: usize) {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
         let request = router.release_of(NodeId(*id), &entry.peer_address);
         // Do not wait for an unresponsive peer: the others must be sampled every second.
-        let response = tokio::time::timeout(PEER_TIMEOUT, request).await.ok().and_then(Result::ok);
+        let response = tokio::time::timeout(PEER_CLOCK_TIMEOUT, request).await.ok().and_then(Result::ok);
         clocks.record_probe(*id, response.is_some());
         let response = response?;
         // The peer read its clock at some point during the round trip. Assume the midpoint.
@@ -60,13 +60,13 @@ async fn compare(clocks: &Clocks, router: &Router, round: usize) {
 }
 
 /// Compares clocks until the node stops, and prevents it from leading while its clock is skewed.
-pub(crate) async fn watch(router: Router) {
+pub(crate) async fn monitor_clock_skew(router: ShardRouter) {
     let clocks = router.clocks().clone();
     let mut was_skewed = false;
     // Nodes start at different positions of the rotation, so that they do not all probe the same peer at once.
     let mut round = usize::try_from(router.node().0).unwrap_or(0);
     loop {
-        compare(&clocks, &router, round).await;
+        compare_peer_clocks(&clocks, &router, round).await;
         round = round.wrapping_add(1);
         let mut is_skewed = false;
         if let Some(group) = router.directory_group() {
@@ -91,7 +91,7 @@ pub(crate) async fn watch(router: Router) {
             }
             was_skewed = is_skewed;
         }
-        tokio::time::sleep(COMPARE_INTERVAL).await;
+        tokio::time::sleep(CLOCK_COMPARE_INTERVAL).await;
     }
 }
 
@@ -134,9 +134,9 @@ mod tests {
         for nodes in [0, 3, 4, 5, 24, 100] {
             let peers: Vec<u64> = (1..=nodes).collect();
             let mut reached = BTreeSet::new();
-            for round in 7..7 + peers.len().div_ceil(ROTATING_PEERS) {
+            for round in 7..7 + peers.len().div_ceil(ROTATING_PEERS_PER_ROUND) {
                 let selected = peers_of_round(&peers, round, |peer| peer <= 3);
-                assert!(selected.len() <= 3 + ROTATING_PEERS);
+                assert!(selected.len() <= 3 + ROTATING_PEERS_PER_ROUND);
                 assert!(peers.iter().take(3).all(|peer| selected.contains(peer)));
                 reached.extend(selected);
             }

@@ -25,7 +25,7 @@ use tokio::time::Instant;
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
 /// Number of consecutive missed comparisons after which a peer is considered unresponsive. A busy peer may
 /// miss a few.
-const MISSED_MAX: u32 = 5;
+const MISSED_CLOCK_SAMPLES_MAX: u32 = 5;
 /// The skew threshold. Clocks synchronised over the network differ by a few milliseconds, so this offset
 /// means that one is not synchronised.
 pub(super) const SKEW_MAX_NS: i64 = 1_000_000_000;
@@ -158,7 +158,7 @@ impl Clocks {
     /// Returns whether a peer has not responded for several seconds. A link that drops all packets breaks no
     /// connection, and is detected only here.
     pub(crate) fn is_unresponsive(&self, node: u64) -> bool {
-        lock(&self.missed).get(&node).is_some_and(|missed| *missed >= MISSED_MAX)
+        lock(&self.missed).get(&node).is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
     }
 
     /// Accepts the system clock's current value.

@@ -5,7 +5,7 @@
 //! memory on every node, and a restarted node learns them from its peers.
 
 use super::NodeContext;
-use super::router::Router;
+use super::router::ShardRouter;
 use crate::error::ServeError;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 const REVOCATION_TIMEOUT: Duration = Duration::from_secs(7);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// How long a page waits for another node's console to respond.
-const PEER_TIMEOUT: Duration = Duration::from_secs(2);
+const PEER_CONSOLE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request from one console to another, encoded as JSON.
 #[derive(Clone, Serialize, Deserialize, Debug)]
@@ -85,7 +85,7 @@ impl NodeContext {
     }
 
     /// Returns whether this node rejects all of these certificates.
-    fn rejects(&self, certificates: &[CertificateId]) -> bool {
+    fn rejects_all_certificates(&self, certificates: &[CertificateId]) -> bool {
         let credentials = self.health.credentials();
         credentials.is_some_and(|credentials| certificates.iter().all(|id| credentials.is_revoked(id)))
     }
@@ -103,7 +103,7 @@ impl NodeContext {
             let others = self.router.query_consoles::<bool>(&request).await.into_iter();
             let mut unconfirmed: Vec<u64> =
                 others.filter(|(_, response)| !matches!(response, Ok(true))).map(|(node, _)| node).collect();
-            if !self.rejects(certificates) {
+            if !self.rejects_all_certificates(certificates) {
                 unconfirmed.push(self.node.0);
             }
             if unconfirmed.is_empty() || Instant::now() >= until {
@@ -126,12 +126,12 @@ impl NodeContext {
     }
 }
 
-impl Router {
+impl ShardRouter {
     /// Serves a request from a peer's console.
     pub(crate) async fn serve_peer_console_request(&self, request: &[u8]) -> Result<Bytes, ServeError> {
         let request: ConsoleRequest =
             serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
-        let context = self.recent().context();
+        let context = self.recent_activity().context();
         let context =
             context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         match request {
@@ -140,7 +140,7 @@ impl Router {
             ConsoleRequest::Audit(query) => encode_json(&context.audit_lines(query).await?),
             ConsoleRequest::Refuses(certificates) => {
                 let ids = certificates.iter().map(|id| CertificateId::from_text(id));
-                encode_json(&context.rejects(&ids.collect::<Vec<_>>()))
+                encode_json(&context.rejects_all_certificates(&ids.collect::<Vec<_>>()))
             }
         }
     }
@@ -157,7 +157,8 @@ impl Router {
             let pending =
                 self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
             let timed_out = |_elapsed| Err(ServeError::Unavailable("timed out".to_owned()));
-            let response = tokio::time::timeout(PEER_TIMEOUT, pending).await.unwrap_or_else(timed_out);
+            let response =
+                tokio::time::timeout(PEER_CONSOLE_TIMEOUT, pending).await.unwrap_or_else(timed_out);
             let decode =
                 |response: Bytes| serde_json::from_slice(&response).map_err(|error| malformed(&error));
             (*node, response.and_then(decode))

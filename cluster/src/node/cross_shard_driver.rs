@@ -23,22 +23,22 @@ mod sender;
 mod streams;
 
 use crate::error::ServeError;
-use crate::node::router::Router;
-use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
-use crate::shard::cross_shard_transfer::steps::STEP_MAX;
+use crate::node::router::ShardRouter;
+use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
+use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::proposer::Proposer;
 use sender::{Acknowledgements, StepSender};
 use std::sync::Arc;
 use std::time::Duration;
-use streams::{StreamKey, Streams};
+use streams::{CrossShardStreams, StreamKey};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
 /// Poll interval in the absence of notifications.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const CROSS_SHARD_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The result of one of the driver's tasks.
-enum Completion {
+enum DriverTaskResult {
     /// A target shard has responded.
     Step(StreamKey, Result<Acknowledgements, ServeError>),
     /// Responses were recorded in this shard's log.
@@ -46,10 +46,10 @@ enum Completion {
 }
 
 /// The cross-shard transfer driver. See the module documentation.
-pub(crate) struct Driver {
-    router: Router,
+pub(crate) struct CrossShardDriver {
+    router: ShardRouter,
     proposer: Proposer,
-    board: Arc<OutcomeBoard>,
+    board: Arc<CrossShardOutcomeBoard>,
     sender: StepSender,
     work: TermWork,
 }
@@ -63,7 +63,7 @@ struct TermWork {
     scanned_at: Option<Instant>,
     /// The last shard that this one finished a split with, or abandoned one with.
     parted_from: u32,
-    streams: Streams,
+    streams: CrossShardStreams,
     /// The earliest start of the next round.
     paused_until: Option<Instant>,
     /// Responses that are not in this shard's log yet.
@@ -71,12 +71,12 @@ struct TermWork {
     /// The time at which they stop waiting for the rest of their round.
     record_at: Option<Instant>,
     is_recording: bool,
-    tasks: JoinSet<Completion>,
+    tasks: JoinSet<DriverTaskResult>,
 }
 
-impl Driver {
+impl CrossShardDriver {
     /// Spawns the task, which ends when the group stops.
-    pub(crate) fn start(router: Router, proposer: Proposer, board: Arc<OutcomeBoard>) {
+    pub(crate) fn start(router: ShardRouter, proposer: Proposer, board: Arc<CrossShardOutcomeBoard>) {
         let sender = StepSender::new(router.clone(), proposer.clone());
         tokio::spawn(Self { router, proposer, board, sender, work: TermWork::default() }.run());
     }
@@ -93,12 +93,12 @@ impl Driver {
                 continue;
             }
             let has_paused = self.work.paused_until.take_if(|until| *until <= Instant::now()).is_some();
-            self.record();
+            self.record_due_responses();
             if self.work.paused_until.is_none() {
-                if self.scan().await.is_err() {
+                if self.queue_due_transfers().await.is_err() {
                     return;
                 }
-                let pause = self.work.streams.pause(self.proposer.now());
+                let pause = self.work.streams.time_to_interval_end(self.proposer.now());
                 self.work.paused_until = pause.map(|pause| Instant::now() + pause);
                 // A paced round starts only at the end of a pause, together with those of other shards.
                 if has_paused || pause.is_none() {
@@ -111,13 +111,13 @@ impl Driver {
     /// Waits until a task completes, responses or the next round are due, or there are new transfers for it.
     async fn wait(&mut self) {
         let paused_until = self.work.paused_until;
-        let next_round = paused_until.unwrap_or_else(|| Instant::now() + POLL_INTERVAL);
+        let next_round = paused_until.unwrap_or_else(|| Instant::now() + CROSS_SHARD_POLL_INTERVAL);
         let record_at = self.work.record_at.filter(|_| !self.work.is_recording);
         let wake_at = record_at.map_or(next_round, |at| at.min(next_round));
         let mut completed = tokio::select! {
             biased;
             Some(completed) = self.work.tasks.join_next() => Some(completed),
-            () = self.board.work(), if paused_until.is_none() => None,
+            () = self.board.wait_for_due_step(), if paused_until.is_none() => None,
             () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
@@ -127,9 +127,9 @@ impl Driver {
     }
 
     /// Queues the transfers that have become due since the last scan.
-    async fn scan(&mut self) -> Result<(), ServeError> {
+    async fn queue_due_transfers(&mut self) -> Result<(), ServeError> {
         let work = &mut self.work;
-        let is_recent = work.scanned_at.is_some_and(|at| at.elapsed() < POLL_INTERVAL);
+        let is_recent = work.scanned_at.is_some_and(|at| at.elapsed() < CROSS_SHARD_POLL_INTERVAL);
         if is_recent && self.board.last_sequence() == work.cursor {
             return Ok(());
         }
@@ -139,7 +139,7 @@ impl Driver {
                 let books = machine.books();
                 let parted_from = books.slot_ownership().map_or(0, |ownership| ownership.parted_from);
                 (
-                    books.due_after(cursor, STEP_MAX),
+                    books.due_after(cursor, TRANSFERS_PER_STEP_MAX),
                     books.cross_shard_transfers().last_sequence(),
                     parted_from,
                 )
@@ -154,7 +154,7 @@ impl Driver {
             for (_, transfer) in &due {
                 work.streams.push(StreamKey::of(transfer, source, &directory), *transfer);
             }
-            let Some((last, _)) = due.get(STEP_MAX - 1) else {
+            let Some((last, _)) = due.get(TRANSFERS_PER_STEP_MAX - 1) else {
                 (work.cursor, work.scanned_at) = (last_sequence, Some(Instant::now()));
                 return Ok(());
             };
@@ -167,14 +167,14 @@ impl Driver {
         for (key, transfers) in self.work.streams.start_round() {
             let sender = self.sender.clone();
             self.work.tasks.spawn(async move {
-                Completion::Step(key, delay_failure(sender.send(key, &transfers).await).await)
+                DriverTaskResult::Step(key, delay_failure(sender.send(key, &transfers).await).await)
             });
         }
     }
 
     /// Records the responses of all streams in this shard's log, once they are due and the earlier ones are
     /// recorded.
-    fn record(&mut self) {
+    fn record_due_responses(&mut self) {
         let is_due =
             !self.work.is_recording && self.work.record_at.take_if(|at| *at <= Instant::now()).is_some();
         if !is_due || self.work.unrecorded.is_empty() {
@@ -182,21 +182,21 @@ impl Driver {
         }
         self.work.is_recording = true;
         let (sender, responses) = (self.sender.clone(), std::mem::take(&mut self.work.unrecorded));
-        self.work
-            .tasks
-            .spawn(async move { Completion::Recorded(delay_failure(sender.record(&responses).await).await) });
+        self.work.tasks.spawn(async move {
+            DriverTaskResult::Recorded(delay_failure(sender.record(&responses).await).await)
+        });
     }
 }
 
 impl TermWork {
-    fn complete(&mut self, completion: Result<Completion, JoinError>) {
+    fn complete(&mut self, completion: Result<DriverTaskResult, JoinError>) {
         let result = match completion {
-            Ok(Completion::Step(key, result)) => {
+            Ok(DriverTaskResult::Step(key, result)) => {
                 let record_at = Instant::now() + self.streams.finish(key);
                 self.record_at = Some(self.record_at.map_or(record_at, |earlier| earlier.min(record_at)));
                 result.map(|responses| self.unrecorded.append(responses))
             }
-            Ok(Completion::Recorded(result)) => {
+            Ok(DriverTaskResult::Recorded(result)) => {
                 self.is_recording = false;
                 result
             }
@@ -223,7 +223,7 @@ impl TermWork {
 /// another shard (`Busy`) is rerouted at once.
 async fn delay_failure<T>(result: Result<T, ServeError>) -> Result<T, ServeError> {
     if result.as_ref().is_err_and(|error| *error != ServeError::Busy) {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(CROSS_SHARD_POLL_INTERVAL).await;
     }
     result
 }

@@ -34,10 +34,10 @@ mod queries;
 mod routing;
 
 use super::NodeContext;
-use super::router::Router;
+use super::router::ShardRouter;
 use crate::config::Config;
 use crate::directory::Directory;
-use crate::environment::Environment;
+use crate::environment::NodeEnvironment;
 use crate::error::ServeError;
 use crate::shard::books::CustomerView;
 use bytes::Bytes;
@@ -47,8 +47,8 @@ use fen_store::disk::Disk;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use key_ring::KeyRing;
-use local_file::LocalFile;
-use name_search::ShardIndex;
+use local_file::LocalCustomerFile;
+use name_search::CustomerNameIndex;
 use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
@@ -56,7 +56,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Notify;
 
 /// The directory of the keys, within a node's data directory.
-const KEYS_DIR: &str = "customer-keys";
+const CUSTOMER_KEYS_DIR: &str = "customer-keys";
 
 /// A node's state for customer records, apart from the records themselves.
 pub(crate) struct NodeCustomers {
@@ -65,33 +65,33 @@ pub(crate) struct NodeCustomers {
     keys: Arc<Mutex<Option<KeyRing>>>,
     /// Wakes the key sync.
     keys_changed: Notify,
-    local_file: Arc<LocalFile>,
+    local_file: Arc<LocalCustomerFile>,
     /// This site's log archive, if it has one.
     archive: Option<Arc<dyn Disk>>,
-    shards: Mutex<HashMap<GroupId, Arc<LeaderState>>>,
+    shards: Mutex<HashMap<GroupId, Arc<CustomerLeaderState>>>,
 }
 
 /// The state of a shard's leader that can be rebuilt from the records.
 #[derive(Default)]
-struct LeaderState {
+struct CustomerLeaderState {
     /// Held from reading a record until its change is applied. It only avoids conflicts; the log detects them.
     changing: tokio::sync::Mutex<()>,
-    index: tokio::sync::Mutex<ShardIndex>,
+    index: tokio::sync::Mutex<CustomerNameIndex>,
 }
 
 impl NodeCustomers {
-    pub(crate) fn new(config: &Config, environment: &Environment) -> Self {
+    pub(crate) fn new(config: &Config, environment: &NodeEnvironment) -> Self {
         Self {
-            keys_dir: config.data.join(KEYS_DIR),
+            keys_dir: config.data.join(CUSTOMER_KEYS_DIR),
             keys: Arc::default(),
             keys_changed: Notify::new(),
-            local_file: Arc::new(LocalFile::new(config.data.join("customers"), config.node)),
+            local_file: Arc::new(LocalCustomerFile::new(config.data.join("customers"), config.node)),
             archive: environment.archive.clone(),
             shards: Mutex::default(),
         }
     }
 
-    fn leader_state(&self, group: GroupId) -> Arc<LeaderState> {
+    fn leader_state(&self, group: GroupId) -> Arc<CustomerLeaderState> {
         self.shards.lock().unwrap_or_else(PoisonError::into_inner).entry(group).or_default().clone()
     }
 
@@ -112,7 +112,7 @@ impl NodeCustomers {
     }
 }
 
-fn logs_records(directory: &Directory) -> bool {
+fn replicates_customer_records(directory: &Directory) -> bool {
     Behaviour::new(directory.behaviour).logs_customer_records()
 }
 
@@ -155,7 +155,7 @@ impl NodeContext {
     }
 }
 
-impl Router {
+impl ShardRouter {
     /// Serves a peer's request. One that is addressed to the directory group concerns this node's files, and any
     /// other is for the shard's leader.
     pub(crate) fn serve_customers(
@@ -163,13 +163,13 @@ impl Router {
         group: GroupId,
         request: Bytes,
     ) -> BoxFuture<'static, Result<Bytes, ServeError>> {
-        let context = self.recent().context();
+        let context = self.recent_activity().context();
         async move {
             let context =
                 context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
             if group != GroupId::DIRECTORY {
                 context.serve_as_leader(group, protocol::decode(&request)?).await
-            } else if request.first() == Some(&protocol::TAG) {
+            } else if request.first() == Some(&protocol::CUSTOMER_MESSAGE_TAG) {
                 context.serve_key_request(protocol::decode(&request)?).await
             } else {
                 context.serve_local_file(request).await
@@ -180,10 +180,10 @@ impl Router {
 }
 
 /// Maintains this node's keys and its local file until the node stops.
-pub(crate) async fn run(context: Arc<NodeContext>) {
+pub(crate) async fn maintain_keys_and_local_file(context: Arc<NodeContext>) {
     tokio::join!(
-        key_sync::run(&context).boxed(),
-        local_file::synchronise(&context).boxed(),
-        migration::run(&context).boxed()
+        key_sync::run_key_sync(&context).boxed(),
+        local_file::sync_customer_file(&context).boxed(),
+        migration::run_local_file_import(&context).boxed()
     );
 }

@@ -6,7 +6,7 @@
 //! flapping.
 
 use crate::node::leadership_transfer::leader_candidates;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use fen_net::NodeId;
 use fen_raft::{GroupId, ReplicationGroup, StateMachine};
 use fen_store::disk_space::DiskSpace;
@@ -15,22 +15,22 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Interval at which a node checks whether its disk is full.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time allowed for a leadership transfer before another replica is tried.
-const TRANSFER_INTERVAL: Duration = Duration::from_secs(1);
+const LEADERSHIP_TRANSFER_INTERVAL: Duration = Duration::from_secs(1);
 /// A node that regains leadership within this period was the last to run out of space, and keeps it.
-const RETAIN_PERIOD: Duration = Duration::from_mins(5);
+const RETAIN_LEADERSHIP_PERIOD: Duration = Duration::from_mins(5);
 
 /// The time of this node's last leadership transfer for each group since its disk became full.
-type TransferTimes = BTreeMap<GroupId, Instant>;
+type LeadershipTransferTimes = BTreeMap<GroupId, Instant>;
 /// Whether each peer has free disk space, as queried in the current round.
 type PeerDiskSpace = BTreeMap<NodeId, bool>;
 
 /// Transfers this node's leaderships while its disk is full, until the node stops.
-pub(crate) async fn watch(router: Router, disk_space: DiskSpace) {
-    let mut transferred_at = TransferTimes::new();
+pub(crate) async fn yield_leadership_when_disk_full(router: ShardRouter, disk_space: DiskSpace) {
+    let mut transferred_at = LeadershipTransferTimes::new();
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(DISK_FULL_POLL_INTERVAL).await;
         if !disk_space.has_waiters() {
             transferred_at.clear();
             continue;
@@ -45,7 +45,7 @@ pub(crate) async fn watch(router: Router, disk_space: DiskSpace) {
                 transfer_leadership(proposer.group(), &router, (&mut transferred_at, &mut peer_space)).await;
         }
         if has_transferred {
-            tokio::time::sleep(TRANSFER_INTERVAL).await;
+            tokio::time::sleep(LEADERSHIP_TRANSFER_INTERVAL).await;
         }
     }
 }
@@ -54,13 +54,13 @@ pub(crate) async fn watch(router: Router, disk_space: DiskSpace) {
 /// one.
 async fn transfer_leadership<M: StateMachine>(
     group: &ReplicationGroup<M>,
-    router: &Router,
-    (transferred_at, peer_space): (&mut TransferTimes, &mut PeerDiskSpace),
+    router: &ShardRouter,
+    (transferred_at, peer_space): (&mut LeadershipTransferTimes, &mut PeerDiskSpace),
 ) -> bool {
     let status = group.status();
     let has_regained = transferred_at.get(&group.id()).is_some_and(|at| {
         let since = at.elapsed();
-        since > TRANSFER_INTERVAL && since < RETAIN_PERIOD
+        since > LEADERSHIP_TRANSFER_INTERVAL && since < RETAIN_LEADERSHIP_PERIOD
     });
     if has_regained {
         return false;

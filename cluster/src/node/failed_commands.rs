@@ -17,7 +17,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Timeout for the cluster directory to record a failure.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
+const FAILURE_REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Interval at which failed reports are retried and metrics are updated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -26,7 +26,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[cfg(feature = "planted-failures")]
 pub(crate) fn inject_failures() {
     let ids = std::env::var("FEN_PLANTED").unwrap_or_default();
-    ids.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::plant);
+    ids.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::inject_assertion_failure);
 }
 
 /// Returns the reports to send: this node's failures by shard, and other nodes' reports of the same failures.
@@ -43,7 +43,7 @@ fn reports_for(directory: &Directory, own: Vec<(u32, FailedCommand)>) -> Vec<(u3
 }
 
 /// Runs until the node stops.
-pub(crate) async fn watch(context: Arc<NodeContext>) {
+pub(crate) async fn report_failed_commands(context: Arc<NodeContext>) {
     let router = &context.router;
     let (mut failed, mut changes) = (router.failures().changes(), router.directory_changes());
     let mut reported: Vec<(u32, FailedCommand)> = Vec::new();
@@ -70,7 +70,7 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
                 node: context.node.0,
                 failed: Box::new(failed.clone()),
             };
-            match router.change(&change, Instant::now() + REPORT_TIMEOUT).await {
+            match router.submit_directory_change(&change, Instant::now() + FAILURE_REPORT_TIMEOUT).await {
                 Ok(()) => reported.push((group, failed)),
                 Err(error) => {
                     tracing::warn!(group, fault = %error, "cannot report to the cluster directory the command on which a shard halted");

@@ -33,16 +33,20 @@ impl NodeContext {
         let common = join_all(probes).await.into_iter().min().flatten();
         if let Some(version) = common.filter(|version| Behaviour::new(*version).balances_replicas()) {
             let change = DirectoryChange::FoundAtVersion { nodes, shards, replicas, version };
-            return self.router.change(&change, deadline).await;
+            return self.router.submit_directory_change(&change, deadline).await;
         }
-        self.router.change(&DirectoryChange::Found { nodes, shards, replicas }, deadline).await?;
+        self.router
+            .submit_directory_change(&DirectoryChange::Found { nodes, shards, replicas }, deadline)
+            .await?;
         // The upgrade queries the nodes in this node's copy, which lags if another node has become the leader.
         self.router.latest_directory(deadline).await?;
         if let Err(error) = self.upgrade(None, deadline).await {
             tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
         }
         if self.router.latest_directory(deadline).await?.has_balancer() {
-            self.router.change(&DirectoryChange::Balancer(BalancerChange::Resume), deadline).await?;
+            self.router
+                .submit_directory_change(&DirectoryChange::Balancer(BalancerChange::Resume), deadline)
+                .await?;
         }
         Ok(())
     }

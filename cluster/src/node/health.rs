@@ -28,38 +28,40 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// How long a probe result is cached.
-const CACHE_TTL: Duration = Duration::from_secs(1);
+const HEALTH_CACHE_TTL: Duration = Duration::from_secs(1);
 /// A group that has not committed within this time is reported as unable to commit.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
-pub(crate) struct Health {
+pub(crate) struct HealthProbeState {
     cached: Mutex<Option<(Instant, Vec<wire::GroupHealth>)>>,
     /// The latest backup reported to this node.
     backup: Mutex<Option<wire::BackupTakenRequest>>,
-    host: Option<Host>,
+    host: Option<HostResources>,
 }
 
 /// File in the data directory that records when the last backup was taken, in milliseconds since 1970, and
 /// whether it was verified.
-const BACKUP_FILE: &str = "BACKUP";
+const LAST_BACKUP_TIME_FILE: &str = "BACKUP";
 
 /// Host resources of a node. Absent in a simulation.
-pub(crate) struct Host {
+pub(crate) struct HostResources {
     pub(crate) data: PathBuf,
     /// The node's current certificate.
     pub(crate) credentials: Option<Credentials>,
 }
 
-impl Health {
+impl HealthProbeState {
     /// Returns the node's certificate and trust settings, or `None` in plaintext mode.
     pub(crate) fn credentials(&self) -> Option<&Credentials> {
         self.host.as_ref()?.credentials.as_ref()
     }
 
-    pub(crate) fn of(host: Option<Host>) -> Self {
-        let backup = host.as_ref().and_then(|host| std::fs::read_to_string(host.data.join(BACKUP_FILE)).ok());
+    pub(crate) fn of(host: Option<HostResources>) -> Self {
+        let backup = host
+            .as_ref()
+            .and_then(|host| std::fs::read_to_string(host.data.join(LAST_BACKUP_TIME_FILE)).ok());
         let backup = backup.as_deref().and_then(|text| {
             let (at_ms, is_checked) = text.trim().split_once(' ')?;
             Some(wire::BackupTakenRequest { at_ms: at_ms.parse().ok()?, is_checked: is_checked == "right" })
@@ -76,12 +78,12 @@ impl Health {
         *last = Some(backup);
         let Some(host) = &self.host else { return Ok(()) };
         let (path, state) =
-            (host.data.join(BACKUP_FILE), if backup.is_checked { "right" } else { "unchecked" });
+            (host.data.join(LAST_BACKUP_TIME_FILE), if backup.is_checked { "right" } else { "unchecked" });
         let text = format!("{} {state}\n", backup.at_ms);
         let written = tokio::task::spawn_blocking(move || write_private(&path, &text)).await;
         match written {
             Ok(Ok(())) => Ok(()),
-            Ok(Err(error)) => Err(ServeError::Unavailable(format!("{BACKUP_FILE}: {error}"))),
+            Ok(Err(error)) => Err(ServeError::Unavailable(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),
             Err(_stopping) => Err(ServeError::Unavailable("the node is shutting down".to_owned())),
         }
     }
@@ -99,7 +101,7 @@ impl NodeContext {
             // Concurrent callers wait for the lock and get the same result.
             let mut cached = self.health.cached.lock().await;
             match &*cached {
-                Some((at, groups)) if at.elapsed() < CACHE_TTL => groups.clone(),
+                Some((at, groups)) if at.elapsed() < HEALTH_CACHE_TTL => groups.clone(),
                 Some(_) | None => {
                     let groups = self.probe_groups().await;
                     *cached = Some((Instant::now(), groups.clone()));
@@ -107,12 +109,12 @@ impl NodeContext {
                 }
             }
         };
-        let (disk_free_bytes, disk_bytes) = self.disk().unwrap_or_default();
+        let (disk_free_bytes, disk_bytes) = self.free_and_total_disk_bytes().unwrap_or_default();
         let host = self.health.host.as_ref();
         let now = jiff::Timestamp::now().as_second();
         let backup = *self.health.backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
-        let exclusions = self.exclusions();
+        let exclusions = self.exclusion_findings();
         let rejected_peers = self.router.rejected_peers().into_iter().map(|(node, _, reason)| {
             Finding::new(FindingCode::PeerRejected, encode_rejected_node(node, reason)).on_node(node)
         });
@@ -133,13 +135,13 @@ impl NodeContext {
             refused: messages(&rejected_peers),
             backup_at_ms: backup.map(|backup| backup.at_ms),
             backup_is_checked: backup.is_some_and(|backup| backup.is_checked),
-            archives: self.archives(),
+            archives: self.archive_health(),
         };
         (reply, [exclusions, rejected_peers].concat())
     }
 
     /// Returns why this node does not take part in its groups: peers that reject it, and stopped replicas.
-    fn exclusions(&self) -> Vec<Finding> {
+    fn exclusion_findings(&self) -> Vec<Finding> {
         let directory = self.router.directory();
         // Ignore rejections from nodes of other clusters, which may have been probed for joining. A node that
         // has lost its disk knows no nodes, or has been initialised again.
@@ -152,7 +154,7 @@ impl NodeContext {
             Finding::new(FindingCode::RejectedByPeer, format!("rejected by node {node}: {reason}"))
                 .on_node(node)
         });
-        let stopped = self.stopped().into_iter().map(|(group, reason)| {
+        let stopped = self.stopped_replicas().into_iter().map(|(group, reason)| {
             let finding =
                 Finding::new(FindingCode::ReplicaStopped, format!("{}: {reason}", has_stopped(group)));
             finding.on_node(self.node.0).in_shard(group)
@@ -173,7 +175,7 @@ impl NodeContext {
     }
 
     /// Returns the groups whose replica on this node has stopped, with the reasons.
-    pub(crate) fn stopped(&self) -> Vec<(u32, String)> {
+    pub(crate) fn stopped_replicas(&self) -> Vec<(u32, String)> {
         let directory_status = self.router.directory_group().map(|group| (0, group.status().stopped));
         let shards = self.router.proposers().into_iter().map(|proposer| {
             let group = proposer.group();
@@ -189,7 +191,7 @@ impl NodeContext {
     }
 
     /// Returns this node's view of the archive lag of each of its groups.
-    fn archives(&self) -> Vec<wire::ArchiveHealth> {
+    fn archive_health(&self) -> Vec<wire::ArchiveHealth> {
         let status = self.archiver.as_ref().map(Archiver::statuses).unwrap_or_default();
         let health = |(group, status): (u32, ArchiveStatus)| wire::ArchiveHealth {
             group,
@@ -233,7 +235,7 @@ impl NodeContext {
     }
 
     /// Returns the free and total bytes of the disk that holds the node's data.
-    pub(crate) fn disk(&self) -> Option<(u64, u64)> {
+    pub(crate) fn free_and_total_disk_bytes(&self) -> Option<(u64, u64)> {
         let stats = rustix::fs::statvfs(&self.health.host.as_ref()?.data).ok()?;
         Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
     }

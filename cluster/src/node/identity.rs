@@ -16,15 +16,15 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-const FILE: &str = "IDENTITY";
+const IDENTITY_FILE_NAME: &str = "IDENTITY";
 const TEMP_FILE: &str = "IDENTITY.draft";
 const PAGE_BYTES: usize = 4_096;
 /// The size of a page header: sequence number and checksum.
 const HEADER_BYTES: usize = 16;
 /// The number of starts that are retained. A peer that has only seen earlier ones gives no evidence about
 /// this disk.
-const STARTS_MAX: usize = (PAGE_BYTES - HEADER_BYTES) / 8;
-const PEER_BYTES: usize = 32;
+const RETAINED_NODE_STARTS_MAX: usize = (PAGE_BYTES - HEADER_BYTES) / 8;
+const PEER_RECORD_BYTES: usize = 32;
 
 /// The kinds of record stored in pages. Each kind has two pages.
 #[derive(Clone, Copy)]
@@ -34,7 +34,7 @@ enum PageKind {
 }
 
 /// The identity file of a data directory.
-pub(crate) struct Identity {
+pub(crate) struct DataDirectoryIdentity {
     file: Arc<dyn File>,
     /// The identity of this start of the node.
     pub(crate) instance: Incarnation,
@@ -47,10 +47,10 @@ pub(crate) struct Identity {
     peers_sequence: u64,
 }
 
-impl Identity {
+impl DataDirectoryIdentity {
     /// Reads the directory's id, generating one if there is none, and records this start.
     pub(crate) fn open(disk: &dyn Disk) -> io::Result<Self> {
-        let (file, folder_id) = match disk.open(Path::new(FILE)) {
+        let (file, folder_id) = match disk.open(Path::new(IDENTITY_FILE_NAME)) {
             Ok(file) => {
                 let folder_id = read_data_dir_id(&*file)?;
                 (file, folder_id)
@@ -58,15 +58,15 @@ impl Identity {
             Err(error) if error.kind() == io::ErrorKind::NotFound => create_file(disk)?,
             Err(error) => return Err(error),
         };
-        let (previous_starts, starts) = read(&*file, PageKind::Starts)?.unwrap_or_default();
-        let (peers_sequence, peers) = read(&*file, PageKind::Peers)?.unwrap_or_default();
+        let (previous_starts, starts) = read_latest_page(&*file, PageKind::Starts)?.unwrap_or_default();
+        let (peers_sequence, peers) = read_latest_page(&*file, PageKind::Peers)?.unwrap_or_default();
         let start = random_id();
         let earlier = read_u64s(&starts).take_while(|start| *start != 0);
         let mut identity = Self {
             file,
             instance: Incarnation { data_dir_id: folder_id, start_id: start },
             start_number: previous_starts + 1,
-            starts: [start].into_iter().chain(earlier).take(STARTS_MAX).collect(),
+            starts: [start].into_iter().chain(earlier).take(RETAINED_NODE_STARTS_MAX).collect(),
             peers: read_peers(&peers),
             peers_sequence,
         };
@@ -76,9 +76,9 @@ impl Identity {
             size if size >= (pages * PAGE_BYTES) as u64 => Ok(()),
             _earlier_release => identity.file.allocate((pages * PAGE_BYTES) as u64),
         };
-        match allocated
-            .and_then(|()| write(&*identity.file, PageKind::Starts, identity.start_number, &starts))
-        {
+        match allocated.and_then(|()| {
+            overwrite_older_page(&*identity.file, PageKind::Starts, identity.start_number, &starts)
+        }) {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(
@@ -99,16 +99,16 @@ impl Identity {
         });
         let mut bytes: Vec<u8> = fields.flat_map(u64::to_le_bytes).collect();
         // If not all nodes fit, keep those that joined last.
-        bytes.truncate((PAGE_BYTES - HEADER_BYTES) / PEER_BYTES * PEER_BYTES);
+        bytes.truncate((PAGE_BYTES - HEADER_BYTES) / PEER_RECORD_BYTES * PEER_RECORD_BYTES);
         self.peers_sequence += 1;
-        write(&*self.file, PageKind::Peers, self.peers_sequence, &bytes)?;
+        overwrite_older_page(&*self.file, PageKind::Peers, self.peers_sequence, &bytes)?;
         self.peers = peers;
         Ok(())
     }
 }
 
 fn corrupt() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{FILE} is corrupt"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("{IDENTITY_FILE_NAME} is corrupt"))
 }
 
 fn read_data_dir_id(file: &dyn File) -> io::Result<u64> {
@@ -128,7 +128,7 @@ fn create_file(disk: &dyn Disk) -> io::Result<(Arc<dyn File>, u64)> {
     let file = disk.create(Path::new(TEMP_FILE))?;
     file.write_at(&[folder_id.to_le_bytes(), (!folder_id).to_le_bytes()].concat(), 0)?;
     file.sync()?;
-    disk.rename(Path::new(TEMP_FILE), Path::new(FILE))?;
+    disk.rename(Path::new(TEMP_FILE), Path::new(IDENTITY_FILE_NAME))?;
     disk.sync_dir(Path::new(""))?;
     Ok((file, folder_id))
 }
@@ -138,7 +138,7 @@ fn read_u64s(bytes: &[u8]) -> impl Iterator<Item = u64> {
 }
 
 fn read_peers(bytes: &[u8]) -> BTreeMap<u64, NodeStart> {
-    let peers = bytes.chunks_exact(PEER_BYTES).filter_map(|peer| {
+    let peers = bytes.chunks_exact(PEER_RECORD_BYTES).filter_map(|peer| {
         let peer: Vec<u64> = read_u64s(peer).collect();
         let start = NodeStart { data_dir_id: peer[1], number: peer[2], nonce: peer[3] };
         (peer[0] != 0).then_some((peer[0], start))
@@ -152,7 +152,7 @@ fn checksum(sequence: u64, content: &[u8]) -> [u8; 8] {
 }
 
 /// Returns the latest intact page of a kind and its sequence number, or `None` if there is none yet.
-fn read(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, Vec<u8>)>> {
+fn read_latest_page(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, Vec<u8>)>> {
     let mut latest = None;
     for page in 0..2 {
         let mut bytes = vec![0; PAGE_BYTES];
@@ -173,7 +173,7 @@ fn read(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, Vec<u8>)>> {
 }
 
 /// Overwrites the older page of a kind.
-fn write(file: &dyn File, kind: PageKind, sequence: u64, content: &[u8]) -> io::Result<()> {
+fn overwrite_older_page(file: &dyn File, kind: PageKind, sequence: u64, content: &[u8]) -> io::Result<()> {
     let mut page = vec![0; PAGE_BYTES];
     page[HEADER_BYTES..HEADER_BYTES + content.len()].copy_from_slice(content);
     let digest = checksum(sequence, &page[HEADER_BYTES..]);
@@ -198,16 +198,19 @@ mod tests {
     #[test]
     fn directory_keeps_its_id_and_counts_starts() {
         let disk = MemoryDisk::new();
-        let (first, second) = (Identity::open(&disk).unwrap(), Identity::open(&disk).unwrap());
+        let (first, second) =
+            (DataDirectoryIdentity::open(&disk).unwrap(), DataDirectoryIdentity::open(&disk).unwrap());
         assert_eq!(first.instance.data_dir_id, second.instance.data_dir_id);
         assert_eq!((first.start_number, second.start_number), (1, 2));
         assert_eq!(second.starts, [second.instance.start_id, first.instance.start_id]);
         assert_ne!(
-            Identity::open(&MemoryDisk::new()).unwrap().instance.data_dir_id,
+            DataDirectoryIdentity::open(&MemoryDisk::new()).unwrap().instance.data_dir_id,
             first.instance.data_dir_id
         );
-        disk.flip(Path::new(FILE), 3, 2);
-        assert!(Identity::open(&disk).err().unwrap().to_string().contains("IDENTITY is corrupt"));
+        disk.flip(Path::new(IDENTITY_FILE_NAME), 3, 2);
+        assert!(
+            DataDirectoryIdentity::open(&disk).err().unwrap().to_string().contains("IDENTITY is corrupt")
+        );
     }
 
     #[test]
@@ -215,7 +218,7 @@ mod tests {
         for seed in 0..40 {
             let disk = MemoryDisk::new();
             let seen = |number| BTreeMap::from([(7, NodeStart { data_dir_id: 9, number, nonce: 5 })]);
-            let mut identity = Identity::open(&disk).unwrap();
+            let mut identity = DataDirectoryIdentity::open(&disk).unwrap();
             identity.write_peers(seen(1)).unwrap();
             disk.fail(fen_store::disk::InjectedFault {
                 call: Some(fen_store::disk::Call::Write),
@@ -224,7 +227,7 @@ mod tests {
             });
             assert!(identity.write_peers(seen(2)).is_err());
             disk.crash(seed);
-            let reopened = Identity::open(&disk).unwrap();
+            let reopened = DataDirectoryIdentity::open(&disk).unwrap();
             assert!(
                 reopened.peers == seen(1) || reopened.peers == seen(2),
                 "seed {seed}: {:?}",
@@ -237,14 +240,18 @@ mod tests {
     #[test]
     fn directory_of_earlier_release_opens_on_full_disk() {
         let disk = MemoryDisk::new();
-        let file = disk.create(Path::new(FILE)).unwrap();
+        let file = disk.create(Path::new(IDENTITY_FILE_NAME)).unwrap();
         file.write_at(&[7_u64.to_le_bytes(), (!7_u64).to_le_bytes()].concat(), 0).unwrap();
         disk.set_capacity(Some(disk.used_bytes()));
-        let uncounted = Identity::open(&disk).unwrap();
+        let uncounted = DataDirectoryIdentity::open(&disk).unwrap();
         assert_eq!((uncounted.instance.data_dir_id, uncounted.start_number), (7, 0));
         disk.set_capacity(None);
-        assert_eq!(Identity::open(&disk).unwrap().start_number, 1);
+        assert_eq!(DataDirectoryIdentity::open(&disk).unwrap().start_number, 1);
         disk.set_capacity(Some(disk.used_bytes()));
-        assert_eq!(Identity::open(&disk).unwrap().start_number, 2, "the pages are already allocated");
+        assert_eq!(
+            DataDirectoryIdentity::open(&disk).unwrap().start_number,
+            2,
+            "the pages are already allocated"
+        );
     }
 }

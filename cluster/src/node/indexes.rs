@@ -3,16 +3,16 @@
 //! The transfer path never waits for this task. It reads the book between entry batches, one range of
 //! accounts at a time, and reads sealed history on a separate thread.
 
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::shard::proposer::Proposer;
 use fen_lookup::BrokenIndex;
 use std::time::Duration;
 
 /// How often to check whether the secondary indexes have new data or need a rebuild.
-const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
+const INDEX_UPDATE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Keeps a shard's secondary indexes up to date for as long as this node serves the shard.
-pub(crate) async fn maintain_indexes(router: Router, proposer: Proposer) {
+pub(crate) async fn maintain_indexes(router: ShardRouter, proposer: Proposer) {
     let Some(index) = proposer.lookup() else { return };
     let shard = proposer.group().id();
     let mut last_reported: Option<BrokenIndex> = None;
@@ -24,6 +24,6 @@ pub(crate) async fn maintain_indexes(router: Router, proposer: Proposer) {
             }
             last_reported = broken;
         }
-        tokio::time::sleep(UPDATE_INTERVAL).await;
+        tokio::time::sleep(INDEX_UPDATE_INTERVAL).await;
     }
 }

@@ -15,11 +15,11 @@ use tokio::time::Instant;
 /// The sampling interval.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// The number of samples retained, which covers one hour.
-const SAMPLES_MAX: usize = 360;
+const ACTIVITY_SAMPLES_MAX: usize = 360;
 /// The number of events retained.
-const EVENTS_MAX: usize = 500;
+const ACTIVITY_EVENTS_MAX: usize = 500;
 /// A shard that does not respond within this time is omitted from a sample.
-const SHARD_TIMEOUT: Duration = Duration::from_secs(1);
+const SHARD_SAMPLE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The recent samples and events of a node.
 #[derive(Default)]
@@ -49,7 +49,7 @@ fn now_ms() -> u64 {
 impl RecentActivity {
     /// Records an event.
     pub(crate) fn record(&self, kind: EventKind, text: String) {
-        push(&self.events, EVENTS_MAX, Event { at_ms: now_ms(), kind: kind.into(), text });
+        push(&self.events, ACTIVITY_EVENTS_MAX, Event { at_ms: now_ms(), kind: kind.into(), text });
     }
 
     /// Attaches the context of the node to report on.
@@ -77,7 +77,7 @@ impl RecentActivity {
 
 impl NodeContext {
     fn report_with(&self, health: fen_api::wire::HealthReply) -> NodeReport {
-        let recent = self.router.recent();
+        let recent = self.router.recent_activity();
         NodeReport {
             status: Some(self.status()),
             health: Some(health),
@@ -100,11 +100,11 @@ struct WorkCounters {
 /// Returns the CPU time of the process so far, or zero if the system does not report it.
 fn cpu_ms() -> u64 {
     /// Linux reports times to programs in hundredths of a second, regardless of the kernel's tick rate.
-    const TICK_MS: u64 = 10;
+    const CPU_TICK_MS: u64 = 10;
     let text = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     // User time and kernel time are fields 12 and 13 after the program name.
     let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace();
-    fields.skip(11).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * TICK_MS
+    fields.skip(11).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * CPU_TICK_MS
 }
 
 /// Takes a sample every few seconds until the node stops.
@@ -117,8 +117,8 @@ pub(crate) async fn sample_loop(context: Arc<NodeContext>) {
         since = Instant::now();
         if !is_first {
             push(
-                &context.router.recent().samples,
-                SAMPLES_MAX,
+                &context.router.recent_activity().samples,
+                ACTIVITY_SAMPLES_MAX,
                 sample_of(&context, &before, &current, interval),
             );
         }
@@ -141,7 +141,7 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
             let open = machine.shard().book().tail().open_chunk();
             open.first().get().saturating_add(open.records.len() as u64)
         });
-        if let Ok(Ok(records)) = tokio::time::timeout(SHARD_TIMEOUT, records).await {
+        if let Ok(Ok(records)) = tokio::time::timeout(SHARD_SAMPLE_TIMEOUT, records).await {
             current.records.insert(proposer.group().id(), records);
         }
     }
@@ -168,7 +168,7 @@ fn sample_of(
         entries: current.entries.saturating_sub(before.entries),
         lag_entries: lags.map(|lag| lag.entries).max().unwrap_or(0),
         memory_bytes: super::memory::memory_bytes(),
-        disk_free_bytes: context.disk().map_or(0, |(free, _)| free),
+        disk_free_bytes: context.free_and_total_disk_bytes().map_or(0, |(free, _)| free),
         processor_ms: current.cpu_ms.saturating_sub(before.cpu_ms),
     }
 }

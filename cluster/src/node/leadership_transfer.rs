@@ -1,8 +1,8 @@
 //! On graceful shutdown, a node first transfers its leaderships, so that no payment waits for an election.
 //!
-//! The wait is bounded by [`TRANSFER_TIMEOUT`], because no new leader is available if all nodes stop at once.
+//! The wait is bounded by [`LEADERSHIP_TRANSFER_TIMEOUT`], because no new leader is available if all nodes stop at once.
 
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use fen_net::NodeId;
 use fen_raft::{GroupStatus, ReplicationGroup, StateMachine};
 use futures_util::future::join_all;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a stopping node waits for other nodes to take over leadership.
-const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
+const LEADERSHIP_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Returns the other voters in order of increasing lag. Empty unless this node is the leader.
@@ -22,7 +22,7 @@ pub(crate) fn leader_candidates(status: &GroupStatus) -> Vec<NodeId> {
 }
 
 /// Transfers all of this node's leaderships and waits for the transfers to complete.
-pub(crate) async fn transfer_all_leaderships(router: &Router) {
+pub(crate) async fn transfer_all_leaderships(router: &ShardRouter) {
     let directory = async {
         if let Some(group) = router.directory_group() {
             transfer_leadership(&group).await;
@@ -35,7 +35,7 @@ pub(crate) async fn transfer_all_leaderships(router: &Router) {
 
 async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
     let Some(to) = leader_candidates(&group.status()).first().copied() else { return };
-    let deadline = Instant::now() + TRANSFER_TIMEOUT;
+    let deadline = Instant::now() + LEADERSHIP_TRANSFER_TIMEOUT;
     if let Err(error) = group.transfer_leadership(to).await {
         tracing::warn!(group = group.id().0, to = to.0, fault = %error, "leadership transfer could not be started");
         return;

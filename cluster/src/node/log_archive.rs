@@ -33,11 +33,11 @@ mod interval;
 mod merging;
 
 pub(crate) use archiver::{ArchiveStatus, Archiver};
-pub(crate) use catalogue::{ArchivePosition, Catalogue, path_of};
-pub(crate) use chain::Chain;
+pub(crate) use catalogue::{ArchivePosition, LogArchiveCatalogue, path_of};
+pub(crate) use chain::VerifiedLogChain;
 pub(crate) use continuity::has_diverged;
 pub(crate) use file_ops::{list, read_file};
-pub(crate) use interval::interval;
+pub(crate) use interval::read_archive_interval;
 pub(crate) use merging::read;
 
 use crate::{directory, entry_batch};

@@ -1,7 +1,7 @@
 //! Logs the events that an operator looks for during an incident: leader changes, and peers that become
 //! unreachable or recover.
 
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use fen_api::problems::name;
 use fen_api::report::EventKind;
 use fen_net::NodeId;
@@ -13,7 +13,7 @@ use std::time::Duration;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Logs leader and peer changes until the node stops.
-pub(crate) async fn watch(router: Router) {
+pub(crate) async fn log_leader_and_peer_changes(router: ShardRouter) {
     let mut leaders: BTreeMap<GroupId, Option<NodeId>> = BTreeMap::new();
     let mut unreachable: BTreeMap<u64, String> = BTreeMap::new();
     loop {
@@ -27,12 +27,16 @@ pub(crate) async fn watch(router: Router) {
             match (router.last_error(NodeId(*node)), unreachable.get(node)) {
                 (Some(reason), before) if before != Some(&reason) => {
                     tracing::warn!(peer = node, %reason, "peer is unreachable");
-                    router.recent().record(EventKind::Peer, format!("node {node} is unreachable: {reason}"));
+                    router
+                        .recent_activity()
+                        .record(EventKind::Peer, format!("node {node} is unreachable: {reason}"));
                     unreachable.insert(*node, reason);
                 }
                 (None, Some(_)) => {
                     tracing::info!(peer = node, "peer is reachable again");
-                    router.recent().record(EventKind::Peer, format!("node {node} is reachable again"));
+                    router
+                        .recent_activity()
+                        .record(EventKind::Peer, format!("node {node} is reachable again"));
                     unreachable.remove(node);
                 }
                 (Some(_) | None, _) => {}
@@ -43,7 +47,7 @@ pub(crate) async fn watch(router: Router) {
 }
 
 fn report_leader(
-    router: &Router,
+    router: &ShardRouter,
     leaders: &mut BTreeMap<GroupId, Option<NodeId>>,
     group: GroupId,
     status: &GroupStatus,
@@ -55,7 +59,7 @@ fn report_leader(
     let (name, term) = (name(group.0), status.term);
     let leader_text =
         status.leader.map_or("no leader".to_owned(), |leader| format!("leader is node {}", leader.0));
-    router.recent().record(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
+    router.recent_activity().record(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
     if let Some(leader) = status.leader {
         tracing::info!(group = group.0, leader = leader.0, term = status.term, "group has a new leader");
     } else {

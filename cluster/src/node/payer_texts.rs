@@ -14,7 +14,7 @@ pub(crate) mod catch_up;
 mod routing;
 
 use crate::error::ServeError;
-use crate::peer_request::{Digest, TextsRequest};
+use crate::peer_request::{Digest, RemittanceTextsRequest};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_raft::Executor;
@@ -28,24 +28,24 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The subdirectory of the node's data directory that holds the texts.
-const DIRECTORY: &str = "texts";
+const REMITTANCE_TEXTS_DIR: &str = "texts";
 
 /// The maximum chunk size.
 const CHUNK_BYTES_MAX: usize = 256 << 10;
 
 /// The maximum number of keys per response.
-const KEYS_MAX: usize = 10_000;
+const TEXT_KEYS_PER_RESPONSE_MAX: usize = 10_000;
 
 /// The file extensions of a key: while uploading, when complete (with a separate one for files with loans),
 /// and when erased.
-const UPLOADING: &str = "coming";
-const PLAIN: &str = "plain";
-const WITH_LOANS: &str = "loans";
-const ERASED: &str = "erased";
+const UPLOADING_EXTENSION: &str = "coming";
+const WITHOUT_LOANS_EXTENSION: &str = "plain";
+const WITH_LOANS_EXTENSION: &str = "loans";
+const ERASED_EXTENSION: &str = "erased";
 
 /// A node's local text store. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct TextStore {
+pub(crate) struct RemittanceTextStore {
     disk: Arc<dyn Disk>,
     executor: Executor,
     /// Held while a file is modified or renamed.
@@ -53,17 +53,17 @@ pub(crate) struct TextStore {
 }
 
 fn path(key: u128, kind: &str) -> PathBuf {
-    Path::new(DIRECTORY).join(format!("{key:032x}.{kind}"))
+    Path::new(REMITTANCE_TEXTS_DIR).join(format!("{key:032x}.{kind}"))
 }
 
 /// Returns the tombstone extension of an erased range.
 fn tombstone_extension(offset: u64, length: u64) -> String {
-    format!("{ERASED}-{offset}-{length}")
+    format!("{ERASED_EXTENSION}-{offset}-{length}")
 }
 
 /// Parses the erased range from a tombstone extension.
 fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
-    let (offset, length) = kind.strip_prefix(ERASED)?.strip_prefix('-')?.split_once('-')?;
+    let (offset, length) = kind.strip_prefix(ERASED_EXTENSION)?.strip_prefix('-')?.split_once('-')?;
     Some((offset.parse().ok()?, length.parse().ok()?))
 }
 
@@ -81,7 +81,7 @@ fn invalid_input(reason: &str) -> io::Error {
 }
 
 /// Maps a missing file to `None`.
-fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+fn none_if_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Ok(result) => Ok(Some(result)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -89,13 +89,13 @@ fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-impl TextStore {
+impl RemittanceTextStore {
     pub(crate) fn new(disk: Arc<dyn Disk>, executor: Executor) -> Self {
         Self { disk, executor, write_lock: Arc::default() }
     }
 
     /// Handles a request for this node's texts.
-    async fn serve(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
+    async fn serve(&self, request: RemittanceTextsRequest) -> Result<Bytes, ServeError> {
         let store = self.clone();
         let result = self.executor.run_blocking(move || store.handle(request)).await.flatten();
         result.map_err(|error| {
@@ -110,28 +110,31 @@ impl TextStore {
         })
     }
 
-    fn handle(&self, request: TextsRequest) -> io::Result<Bytes> {
+    fn handle(&self, request: RemittanceTextsRequest) -> io::Result<Bytes> {
         Ok(match request {
-            TextsRequest::Store(chunk) => {
+            RemittanceTextsRequest::Store(chunk) => {
                 self.write_chunk(&chunk)?;
                 Bytes::new()
             }
-            TextsRequest::Read(query) => self.read(&query)?.encode_to_vec().into(),
-            TextsRequest::List(query) => {
+            RemittanceTextsRequest::Read(query) => self.read(&query)?.encode_to_vec().into(),
+            RemittanceTextsRequest::List(query) => {
                 let keys = self.list(records::wide(query.key), query.of_loans)?;
                 ids_message(keys).encode_to_vec().into()
             }
-            TextsRequest::Erase(query) => {
+            RemittanceTextsRequest::Erase(query) => {
                 self.erase(&query)?;
                 Bytes::new()
             }
-            TextsRequest::Names(peer_digest, after) => {
+            RemittanceTextsRequest::Names(peer_digest, after) => {
                 let names = self.names()?;
                 if digest(&names) == peer_digest {
                     return Ok(Bytes::new());
                 }
                 let remaining = names.range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
-                remaining.take(KEYS_MAX).fold(String::new(), |lines, name| lines + name + "\n").into()
+                remaining
+                    .take(TEXT_KEYS_PER_RESPONSE_MAX)
+                    .fold(String::new(), |lines, name| lines + name + "\n")
+                    .into()
             }
         })
     }
@@ -145,12 +148,12 @@ impl TextStore {
                 "a text chunk needs a key and 1 to 262144 bytes within the total size",
             ));
         }
-        self.disk.create_dir(Path::new(DIRECTORY))?;
-        if optional(self.disk.open(&path(key, ERASED)))?.is_some() {
+        self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
+        if none_if_not_found(self.disk.open(&path(key, ERASED_EXTENSION)))?.is_some() {
             return Err(invalid_input("the payer texts of this file were erased"));
         }
-        let upload_path = path(key, UPLOADING);
-        let existing = optional(self.disk.open(&upload_path))?;
+        let upload_path = path(key, UPLOADING_EXTENSION);
+        let existing = none_if_not_found(self.disk.open(&upload_path))?;
         let file = match existing {
             Some(file) => file,
             // The last chunk may be resent after a lost response.
@@ -170,17 +173,20 @@ impl TextStore {
             return Ok(());
         }
         for (offset, length) in self.erased_ranges(key)? {
-            overwrite(&*file, offset, length)?;
+            overwrite_with_zeros(&*file, offset, length)?;
         }
         file.sync()?;
-        self.disk.rename(&upload_path, &path(key, if chunk.has_loans { WITH_LOANS } else { PLAIN }))?;
-        self.disk.sync_dir(Path::new(DIRECTORY))
+        self.disk.rename(
+            &upload_path,
+            &path(key, if chunk.has_loans { WITH_LOANS_EXTENSION } else { WITHOUT_LOANS_EXTENSION }),
+        )?;
+        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
 
     /// Returns the names of the stored texts and tombstones, excluding incomplete uploads.
     fn names(&self) -> io::Result<BTreeSet<String>> {
-        let names = optional(self.disk.list(Path::new(DIRECTORY)))?.unwrap_or_default();
-        Ok(names.into_iter().filter(|name| !name.ends_with(UPLOADING)).collect())
+        let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
+        Ok(names.into_iter().filter(|name| !name.ends_with(UPLOADING_EXTENSION)).collect())
     }
 
     /// Returns the erased ranges of a file's texts.
@@ -191,8 +197,12 @@ impl TextStore {
 
     /// Opens a file's texts, if they are complete.
     fn open(&self, key: u128) -> io::Result<Option<Arc<dyn File>>> {
-        let plain = optional(self.disk.open(&path(key, PLAIN)))?;
-        if plain.is_some() { Ok(plain) } else { optional(self.disk.open(&path(key, WITH_LOANS))) }
+        let plain = none_if_not_found(self.disk.open(&path(key, WITHOUT_LOANS_EXTENSION)))?;
+        if plain.is_some() {
+            Ok(plain)
+        } else {
+            none_if_not_found(self.disk.open(&path(key, WITH_LOANS_EXTENSION)))
+        }
     }
 
     fn read(&self, query: &wire::TextsQuery) -> io::Result<wire::TextsPiece> {
@@ -207,13 +217,13 @@ impl TextStore {
 
     /// Returns the keys greater than `after`, in order.
     fn list(&self, after: u128, loans_only: bool) -> io::Result<BTreeSet<u128>> {
-        let names = optional(self.disk.list(Path::new(DIRECTORY)))?.unwrap_or_default();
+        let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
         let keys = names.iter().filter_map(|name| {
             let (key, kind) = name.split_once('.')?;
-            let matches = kind == WITH_LOANS || (kind == PLAIN && !loans_only);
+            let matches = kind == WITH_LOANS_EXTENSION || (kind == WITHOUT_LOANS_EXTENSION && !loans_only);
             u128::from_str_radix(key, 16).ok().filter(|key| matches && *key > after)
         });
-        Ok(keys.take(KEYS_MAX).collect())
+        Ok(keys.take(TEXT_KEYS_PER_RESPONSE_MAX).collect())
     }
 
     fn erase(&self, query: &wire::TextsQuery) -> io::Result<()> {
@@ -222,22 +232,22 @@ impl TextStore {
         if query.length > 0 {
             return self.erase_range(key, query.offset, query.length);
         }
-        self.write_tombstone(key, ERASED)?;
-        for kind in [UPLOADING, PLAIN, WITH_LOANS] {
-            optional(self.disk.remove(&path(key, kind)))?;
+        self.write_tombstone(key, ERASED_EXTENSION)?;
+        for kind in [UPLOADING_EXTENSION, WITHOUT_LOANS_EXTENSION, WITH_LOANS_EXTENSION] {
+            none_if_not_found(self.disk.remove(&path(key, kind)))?;
         }
-        self.disk.sync_dir(Path::new(DIRECTORY))
+        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
 
     /// Writes a tombstone. This must happen before the data is erased.
     fn write_tombstone(&self, key: u128, kind: &str) -> io::Result<()> {
-        self.disk.create_dir(Path::new(DIRECTORY))?;
+        self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
         match self.disk.create(&path(key, kind)) {
             Ok(_) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
-        self.disk.sync_dir(Path::new(DIRECTORY))
+        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
 
     /// Erases a range, even of texts that have not been uploaded yet.
@@ -250,12 +260,12 @@ impl TextStore {
         }
         self.write_tombstone(key, &tombstone_extension(offset, length))?;
         let Some(file) = file else { return Ok(()) };
-        overwrite(&*file, offset, length)?;
+        overwrite_with_zeros(&*file, offset, length)?;
         file.sync()
     }
 }
 
-fn overwrite(file: &dyn File, offset: u64, length: u64) -> io::Result<()> {
+fn overwrite_with_zeros(file: &dyn File, offset: u64, length: u64) -> io::Result<()> {
     let length = length.min(file.size()?.saturating_sub(offset));
     file.write_at(&vec![0; usize::try_from(length).map_err(io::Error::other)?], offset)
 }
@@ -276,7 +286,7 @@ mod tests {
 
     #[test]
     fn texts_are_readable_when_complete_until_erased() {
-        let store = TextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
+        let store = RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
         let read = |offset, length| {
             store
                 .read(&wire::TextsQuery { key: records::halves(7), offset, length, of_loans: false })

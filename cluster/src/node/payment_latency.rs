@@ -4,9 +4,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// The number of buckets. With eight per power of two, a reported value is at most an eighth too high.
-const BUCKETS: usize = 320;
+const LATENCY_BUCKET_COUNT: usize = 320;
 
-static COUNTS: [AtomicU32; BUCKETS] = [const { AtomicU32::new(0) }; BUCKETS];
+static COUNTS: [AtomicU32; LATENCY_BUCKET_COUNT] = [const { AtomicU32::new(0) }; LATENCY_BUCKET_COUNT];
 
 /// Returns whether a call, identified by its metrics label, submits payments.
 pub(crate) fn is_payment(call: &str) -> bool {
@@ -20,7 +20,9 @@ fn bucket_of(us: u64) -> usize {
     let power = us.max(8).ilog2();
     let within = if us < 8 { us } else { (us >> (power - 3)) & 7 };
     let power = if us < 8 { 0 } else { power - 2 };
-    usize::try_from(u64::from(power) * 8 + within).unwrap_or(BUCKETS).min(BUCKETS - 1)
+    usize::try_from(u64::from(power) * 8 + within)
+        .unwrap_or(LATENCY_BUCKET_COUNT)
+        .min(LATENCY_BUCKET_COUNT - 1)
 }
 
 /// Returns the upper bound of a bucket.
@@ -63,12 +65,12 @@ mod tests {
             let reported = upper_bound(bucket_of(us));
             assert!(reported >= us && reported <= us + us / 8, "{us}: {reported}");
         }
-        let mut counts = [0; BUCKETS];
+        let mut counts = [0; LATENCY_BUCKET_COUNT];
         (counts[bucket_of(1_000)], counts[bucket_of(90_000)]) = (99, 1);
         assert_eq!(p99(&counts), upper_bound(bucket_of(1_000)));
         counts[bucket_of(90_000)] = 2;
         assert_eq!(p99(&counts), upper_bound(bucket_of(90_000)));
-        assert_eq!(p99(&[0; BUCKETS]), 0);
-        assert!(bucket_of(u64::MAX) < BUCKETS);
+        assert_eq!(p99(&[0; LATENCY_BUCKET_COUNT]), 0);
+        assert!(bucket_of(u64::MAX) < LATENCY_BUCKET_COUNT);
     }
 }

@@ -10,7 +10,7 @@ const LISTED_MOVES_MAX: usize = 100;
 
 /// Descriptions of the remaining steps, shared with status requests.
 #[derive(Default)]
-pub(crate) struct Plan {
+pub(crate) struct ReconcilerPlan {
     /// The cluster directory that was compared with the actual state.
     pub(crate) compared: Option<Arc<Directory>>,
     pub(crate) steps: Vec<String>,
@@ -25,7 +25,7 @@ pub(crate) struct BalancerView {
     pub(crate) waiting: Option<String>,
 }
 
-impl Plan {
+impl ReconcilerPlan {
     /// Returns the steps for `directory`, which may be newer than the one that was compared.
     pub(crate) fn steps(&self, directory: &Arc<Directory>) -> Vec<String> {
         if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {

@@ -4,7 +4,7 @@
 //! otherwise a load balancer would turn the failure of one shard into an outage of all.
 
 use super::NodeContext;
-use super::router::Router;
+use super::router::ShardRouter;
 use fen_api::cluster_status::name;
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -14,7 +14,7 @@ use std::time::Duration;
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The reasons why the node is not ready; empty if it is.
-pub(crate) async fn not_ready(context: &NodeContext) -> Vec<String> {
+pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
     let mut reasons = Vec::new();
     let (directory, node) = (context.router.directory(), context.node.0);
     if !directory.is_initialised() {
@@ -38,13 +38,15 @@ pub(crate) async fn not_ready(context: &NodeContext) -> Vec<String> {
             || directory.shard(*group).is_some_and(|shard| shard.wanted.contains(&node))
     };
     let local = working.iter().map(|group| GroupId(group.group)).filter(is_local);
-    reasons.extend(join_all(local.map(|group| lag_of(&context.router, group))).await.into_iter().flatten());
+    reasons.extend(
+        join_all(local.map(|group| replica_lag_reason(&context.router, group))).await.into_iter().flatten(),
+    );
     reasons.extend(health.refusals);
     reasons
 }
 
 /// Why the local replica of a working group is not up to date.
-async fn lag_of(router: &Router, group: GroupId) -> Option<String> {
+async fn replica_lag_reason(router: &ShardRouter, group: GroupId) -> Option<String> {
     let error = router.await_local_replica(group, CATCH_UP_TIMEOUT).await.err()?;
     Some(format!("{}: this node's replica has not caught up with its leader: {error}", name(group.0)))
 }

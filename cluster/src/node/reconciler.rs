@@ -13,8 +13,8 @@ use crate::config::BalancerConfig;
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::node::plan::{BalancerView, Plan};
-use crate::node::router::Router;
+use crate::node::plan::{BalancerView, ReconcilerPlan};
+use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_SINCE as GRANTS_SINCE;
 use crate::shard::cross_shard_transfer::steps;
@@ -35,18 +35,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The interval between rounds while work is pending. A directory change starts a round immediately.
-const BUSY_INTERVAL: Duration = Duration::from_millis(100);
+const RECONCILE_BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// The interval between rounds while no work is pending.
-const IDLE_INTERVAL: Duration = Duration::from_secs(1);
+const RECONCILE_IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a shard's day-end may stall before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs until the node stops.
-pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>, config: BalancerConfig) {
+pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, config: BalancerConfig) {
     let mut changes = router.directory_changes();
-    let mut stalls = Stalls::new();
+    let mut stalls = DayEndStalls::new();
     let mut timers = BalancerTimers::new(config.clone());
     loop {
         let directory = changes.borrow_and_update().clone();
@@ -54,16 +54,23 @@ pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>, config: Balancer
         let (steps, balancer) = if is_leader && directory.is_initialised() {
             timers.observe(&router, &directory);
             let (stalls, timers, leaders) = (&mut stalls, &mut timers, BTreeMap::new());
-            Round { router: &router, directory: &directory, stalls, timers, leaders, steps: Vec::new() }
-                .run()
-                .await
+            ReconcilerRound {
+                router: &router,
+                directory: &directory,
+                stalls,
+                timers,
+                leaders,
+                steps: Vec::new(),
+            }
+            .run()
+            .await
         } else {
             timers = BalancerTimers::new(config.clone());
             (Vec::new(), BalancerView::default())
         };
-        let pause = if steps.is_empty() { IDLE_INTERVAL } else { BUSY_INTERVAL };
+        let pause = if steps.is_empty() { RECONCILE_IDLE_INTERVAL } else { RECONCILE_BUSY_INTERVAL };
         *plan.lock().unwrap_or_else(PoisonError::into_inner) =
-            Plan { compared: is_leader.then_some(directory), steps, balancer };
+            ReconcilerPlan { compared: is_leader.then_some(directory), steps, balancer };
         let changed = tokio::time::timeout(pause, changes.changed()).await;
         if changed.is_ok_and(|result| result.is_err()) {
             return;
@@ -73,12 +80,12 @@ pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>, config: Balancer
 
 /// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
 /// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
-type Stalls = BTreeMap<u32, (Option<i32>, Instant)>;
+type DayEndStalls = BTreeMap<u32, (Option<i32>, Instant)>;
 
-struct Round<'a> {
-    router: &'a Router,
+struct ReconcilerRound<'a> {
+    router: &'a ShardRouter,
     directory: &'a Directory,
-    stalls: &'a mut Stalls,
+    stalls: &'a mut DayEndStalls,
     timers: &'a mut BalancerTimers,
     /// The leader of each group that has responded in this round.
     leaders: BTreeMap<u32, u64>,
@@ -86,7 +93,7 @@ struct Round<'a> {
     steps: Vec<String>,
 }
 
-impl Round<'_> {
+impl ReconcilerRound<'_> {
     async fn run(mut self) -> (Vec<String>, BalancerView) {
         let voters = self.directory.keepers.clone();
         // Every node has the directory; those that are not voters replicate it as learners.
@@ -120,8 +127,11 @@ impl Round<'_> {
                 self.change(&DirectoryChange::Retire { node: *node }).await;
             }
         }
-        let balancer =
-            if self.directory.has_balancer() { self.balance().await } else { BalancerView::default() };
+        let balancer = if self.directory.has_balancer() {
+            self.rebalance_one_step().await
+        } else {
+            BalancerView::default()
+        };
         (self.steps, balancer)
     }
 
@@ -140,7 +150,7 @@ impl Round<'_> {
     }
 
     async fn change(&mut self, change: &DirectoryChange) {
-        if let Err(error) = self.router.change(change, Instant::now() + STEP_TIMEOUT).await {
+        if let Err(error) = self.router.submit_directory_change(change, Instant::now() + STEP_TIMEOUT).await {
             self.steps.push(format!("cannot change the cluster directory at the moment: {error}"));
         }
     }
@@ -233,7 +243,7 @@ impl Round<'_> {
     ) -> Result<Bytes, ServeError> {
         if group == GroupId::DIRECTORY {
             let directory = self.router.directory_group().ok_or(ServeError::NotLeader(None))?;
-            return membership::serve(&directory, request).await;
+            return membership::serve_membership_request(&directory, request).await;
         }
         self.call(group, &PeerRequest::Membership(request)).await
     }
@@ -259,7 +269,7 @@ impl Round<'_> {
             return;
         }
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
-        let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::BEHAVE, body });
+        let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::ACTIVATE_BEHAVIOUR, body });
         match self.call(GroupId(group), &request).await {
             Ok(_done) => self.change(&DirectoryChange::BehaviourReached { group, version }).await,
             Err(error) => {
@@ -274,9 +284,9 @@ impl Round<'_> {
         if shard.behaviour < GRANTS_SINCE {
             return;
         }
-        while let Some(update) = self.directory.access.update(since) {
+        while let Some(update) = self.directory.access.next_shard_update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
-            let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::GRANTS, body });
+            let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::REPLACE_GRANTS, body });
             if let Err(error) = self.call(GroupId(group), &request).await {
                 self.steps.push(format!("shard {group}: the latest grants are not applied yet: {error}"));
                 return;

@@ -12,7 +12,7 @@
 //! corruption is logged and counted.
 
 use crate::error::ServeError;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::ShardQuery;
 use crate::shard::copy_start::CopyStart;
 use crate::shard::proposer::Proposer;
@@ -49,7 +49,7 @@ fn count_corruption(kind: &'static str, status: &'static str) {
 }
 
 /// Returns a shard's other replicas according to the cluster directory.
-fn other_replicas(router: &Router, group: GroupId) -> Vec<NodeId> {
+fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
     let directory = router.directory();
     let shard = directory.shard(group);
     let holders = shard.map_or(&[][..], |shard| &shard.holders);
@@ -58,7 +58,7 @@ fn other_replicas(router: &Router, group: GroupId) -> Vec<NodeId> {
 
 /// Scrubs a shard's segments in turn, and its index after each pass, for as long as this node serves the
 /// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses.
-pub(crate) async fn scrub(router: Router, proposer: Proposer) {
+pub(crate) async fn scrub(router: ShardRouter, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let mut unthrottled = 0;
     while router.serves(&proposer) {
@@ -104,7 +104,7 @@ pub(crate) async fn scrub(router: Router, proposer: Proposer) {
 /// The state machine holds only one end of a channel. It ends once the node's router drops it, and it does
 /// not keep the router alive.
 pub(crate) fn repairer(
-    router: Router,
+    router: ShardRouter,
     executor: Executor,
     group: GroupId,
     journal: Arc<Journal>,
@@ -130,7 +130,7 @@ pub(crate) fn repairer(
 
 /// Repairs a corrupt segment, logs the result and returns whether it succeeded.
 async fn try_repair_segment(
-    node_context: (&Router, &Executor),
+    node_context: (&ShardRouter, &Executor),
     group: GroupId,
     journal: &Arc<Journal>,
     (number, error): (u32, &JournalError),
@@ -152,7 +152,7 @@ async fn try_repair_segment(
 
 /// Fetches a segment from the first replica that has an intact copy, and installs it.
 async fn repair_segment(
-    (router, executor): (&Router, &Executor),
+    (router, executor): (&ShardRouter, &Executor),
     group: GroupId,
     journal: &Arc<Journal>,
     number: u32,
@@ -184,7 +184,7 @@ async fn repair_segment(
 }
 
 async fn fetch_segment(
-    router: &Router,
+    router: &ShardRouter,
     group: GroupId,
     replica: NodeId,
     number: u32,
@@ -213,7 +213,7 @@ async fn fetch_segment(
 
 /// Fetches shard snapshots from replicas that have them.
 pub(crate) struct SnapshotFetcher<'a> {
-    pub(crate) router: &'a Router,
+    pub(crate) router: &'a ShardRouter,
     pub(crate) inbox: &'a Inbox,
     pub(crate) executor: &'a Executor,
 }
@@ -241,7 +241,7 @@ impl SnapshotFetcher<'_> {
         let for_thread = (shard_dir.clone(), journal.clone());
         let local_data = move || {
             let (shard_dir, journal) = for_thread;
-            let empty_checkpoint = shard_dir.successor()?.store()?.current();
+            let empty_checkpoint = shard_dir.next_checkpoint_dir()?.open_checkpoint_store()?.current();
             let chunks = journal.chunks();
             Ok::<_, io::Error>(Snapshot::new(empty_checkpoint, journal, chunks, shard_dir.disk().clone()))
         };
@@ -269,7 +269,8 @@ impl SnapshotFetcher<'_> {
         }
         let for_thread = shard_dir.clone();
         let existing = move || {
-            let (journal, checkpoint) = (Arc::new(for_thread.journal()?), for_thread.store()?.current());
+            let (journal, checkpoint) =
+                (Arc::new(for_thread.journal()?), for_thread.open_checkpoint_store()?.current());
             let chunks = journal.chunks();
             let existing = Snapshot::new(checkpoint, journal.clone(), chunks, for_thread.disk().clone());
             Ok::<_, io::Error>((journal, existing))
@@ -350,9 +351,9 @@ impl SnapshotFetcher<'_> {
         copy: Option<CopyStart>,
     ) -> io::Result<()> {
         let install = move || {
-            let next = shard_dir.successor()?;
+            let next = shard_dir.next_checkpoint_dir()?;
             let copy = copy.as_ref().map(|copy| copy as &dyn install::SnapshotRewrite);
-            install::unpack(&*state_snapshot, &next, &journal, copy)?;
+            install::unpack_snapshot(&*state_snapshot, &next, &journal, copy)?;
             next.activate(&shard_dir)
         };
         self.executor.run_blocking(install).await.flatten()?;
@@ -362,7 +363,7 @@ impl SnapshotFetcher<'_> {
 
 /// A snapshot that a peer retains for as long as its chunks are being requested.
 struct RemoteSnapshot<'a> {
-    router: &'a Router,
+    router: &'a ShardRouter,
     group: GroupId,
     replica: NodeId,
     position: (u64, u64),
@@ -373,7 +374,7 @@ impl<'a> RemoteSnapshot<'a> {
     /// Requests a peer's snapshot, waiting until it reaches `at_least`. Returns the handle and the first
     /// bytes.
     async fn request(
-        router: &'a Router,
+        router: &'a ShardRouter,
         (group, replica): (GroupId, NodeId),
         at_least: u64,
     ) -> Result<(Self, BytesMut), ServeError> {

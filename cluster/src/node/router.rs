@@ -19,8 +19,8 @@ mod unique_ids;
 use super::access::with_caller;
 use super::clocks::Clocks;
 use super::last_hour::RecentActivity;
-use super::payer_texts::TextStore;
-use super::plan::Plan;
+use super::payer_texts::RemittanceTextStore;
+use super::plan::ReconcilerPlan;
 use super::standby::state::SiteState;
 use crate::clock::ProposalClock;
 use crate::directory::{Directory, DirectoryMachine};
@@ -43,7 +43,7 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 /// The delay between attempts while there is no leader.
-const RETRY_DELAY: Duration = Duration::from_millis(5);
+const NO_LEADER_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// How long to wait for leadership to move to a replica with free disk space, if enough replicas have some.
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Timeout for a request to a peer, after which another one is tried.
@@ -55,13 +55,13 @@ const SLOW_QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Routes requests to shard leaders; see the module documentation. Cheap to clone.
 #[derive(Clone)]
-pub struct Router {
+pub struct ShardRouter {
     node: NodeId,
     links: Links,
     directory: watch::Receiver<Arc<Directory>>,
     proposers: Arc<RwLock<HashMap<GroupId, Proposer>>>,
     directory_group: Arc<RwLock<Option<ReplicationGroup<DirectoryMachine>>>>,
-    plan: Arc<Mutex<Plan>>,
+    plan: Arc<Mutex<ReconcilerPlan>>,
     /// The node's clocks, which also timestamp entries of the payment file registry.
     clocks: Clocks,
     /// The time at which this node was last caught up on each shard.
@@ -69,13 +69,13 @@ pub struct Router {
     /// This node's record of the last hour.
     recent: Arc<RecentActivity>,
     /// The payers' remittance texts stored on this node. Set once the node has started.
-    pub(crate) texts: Arc<OnceLock<TextStore>>,
+    pub(crate) texts: Arc<OnceLock<RemittanceTextStore>>,
     /// The commands on which this node's shard replicas fail.
     failures: FailureRegistry,
     /// This node's view of the other site.
     sites: Arc<SiteState>,
     slow_shards: gather::SlowShards,
-    backfill: Arc<tokio::sync::Mutex<id_backfill::Backfill>>,
+    backfill: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     quota_rounds: Arc<tokio::sync::Mutex<()>>,
 }
@@ -88,7 +88,7 @@ pub struct RoutedResponse {
     pub leader: NodeId,
 }
 
-impl Router {
+impl ShardRouter {
     /// Creates the router of a node that observes the cluster through `directory`.
     pub fn new(
         node: NodeId,
@@ -121,7 +121,7 @@ impl Router {
     }
 
     /// Returns this node's record of the last hour.
-    pub(crate) fn recent(&self) -> &RecentActivity {
+    pub(crate) fn recent_activity(&self) -> &RecentActivity {
         &self.recent
     }
 
@@ -147,7 +147,7 @@ impl Router {
 
     /// Returns the actions planned by the directory leader on this node, as computed by the
     /// [`reconciler`](crate::node::reconciler).
-    pub(crate) fn plan(&self) -> Arc<Mutex<Plan>> {
+    pub(crate) fn plan(&self) -> Arc<Mutex<ReconcilerPlan>> {
         self.plan.clone()
     }
 
@@ -164,12 +164,12 @@ impl Router {
     }
 
     /// Stops serving a shard on this node. Its log and ledger files stay on disk.
-    pub fn remove(&self, group: GroupId) -> Option<Proposer> {
+    pub fn stop_serving_shard(&self, group: GroupId) -> Option<Proposer> {
         self.proposers.write().unwrap_or_else(PoisonError::into_inner).remove(&group)
     }
 
     /// Starts serving a shard on this node.
-    pub fn add(&self, group: GroupId, proposer: Proposer) {
+    pub fn start_serving_shard(&self, group: GroupId, proposer: Proposer) {
         self.proposers.write().unwrap_or_else(PoisonError::into_inner).insert(group, proposer);
     }
 
@@ -231,7 +231,7 @@ impl Router {
         self.request_via(None, group, request, deadline)
     }
 
-    /// Like [`Router::request`], but tries the presumed leader first, if there is one.
+    /// Like [`ShardRouter::request`], but tries the presumed leader first, if there is one.
     pub(crate) fn request_via<'a>(
         &'a self,
         leader: Option<NodeId>,
@@ -275,7 +275,7 @@ impl Router {
                     if Instant::now() < failover_deadline
                         && self.can_commit_without(group, &disk_full_nodes) =>
                 {
-                    RETRY_DELAY
+                    NO_LEADER_RETRY_DELAY
                 }
                 ServeError::Busy
                 | ServeError::DiskFull(_)
@@ -291,7 +291,7 @@ impl Router {
                 | ServeError::Unavailable(_)
                 | ServeError::ShardUnavailable { .. } => match self.quorum_rejection(group) {
                     Some(rejected) => return Err(rejected.in_shard(group)),
-                    None => RETRY_DELAY,
+                    None => NO_LEADER_RETRY_DELAY,
                 },
             };
             if Instant::now() + delay >= deadline {

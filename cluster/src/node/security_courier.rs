@@ -7,13 +7,13 @@
 //! **Invariant.** The courier has no state, and books ignore repeated and outdated messages. Any number of nodes
 //! can therefore deliver the same message, and any of them can stop at any point.
 
-use super::router::Router;
+use super::router::ShardRouter;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::new_ids::Owner;
+use crate::shard::new_ids::OwningCustomer;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::Behaviour;
@@ -26,16 +26,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How often a leader checks its shard's outbox.
-const INTERVAL: Duration = Duration::from_secs(1);
+const OUTBOX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The time for one delivery of an outbox. The next one continues with the messages that are left.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of messages in one command.
-const MESSAGES_MAX: usize = 256;
+const MESSAGES_PER_COMMAND_MAX: usize = 256;
 
 /// Runs until the node stops.
-pub(crate) async fn run(router: Router) {
+pub(crate) async fn run_outbox_delivery(router: ShardRouter) {
     loop {
-        tokio::time::sleep(INTERVAL).await;
+        tokio::time::sleep(OUTBOX_POLL_INTERVAL).await;
         let directory = router.directory();
         if directory.shards.len() > 1
             && Behaviour::new(directory.behaviour).supports_microfinance()
@@ -48,7 +48,7 @@ pub(crate) async fn run(router: Router) {
     }
 }
 
-async fn deliver_outbox(router: &Router, proposer: &Proposer) {
+async fn deliver_outbox(router: &ShardRouter, proposer: &Proposer) {
     // A stale outbox is safe to deliver, so the read needs no quorum.
     let outbox = proposer.group().read_local(|machine| machine.shard().book().security_outbox());
     let Ok(messages) = outbox.await else { return };
@@ -59,12 +59,12 @@ async fn deliver_outbox(router: &Router, proposer: &Proposer) {
 
 /// Delivers messages and their replies. A shard that fails does not keep messages from reaching the others.
 pub(crate) async fn deliver(
-    router: &Router,
+    router: &ShardRouter,
     messages: Vec<AgreementOrder>,
     deadline: Instant,
 ) -> Result<(), ServeError> {
     let deliveries = by_shard(router, messages).into_iter().map(|(group, messages)| async move {
-        for chunk in messages.chunks(MESSAGES_MAX) {
+        for chunk in messages.chunks(MESSAGES_PER_COMMAND_MAX) {
             submit_to(router, group, chunk, deadline).await?;
             submit(router, replies_from(router, group, chunk, deadline).await?, deadline).await?;
         }
@@ -74,8 +74,8 @@ pub(crate) async fn deliver(
 }
 
 /// Returns the replies of the shards that the operations are addressed to, without applying anything.
-pub(crate) async fn query(
-    router: &Router,
+pub(crate) async fn preview_replies(
+    router: &ShardRouter,
     operations: Vec<AgreementOrder>,
     deadline: Instant,
 ) -> Result<Vec<AgreementOrder>, ServeError> {
@@ -87,7 +87,7 @@ pub(crate) async fn query(
 
 /// Applies messages on the shards that they are addressed to.
 pub(crate) async fn submit(
-    router: &Router,
+    router: &ShardRouter,
     messages: Vec<AgreementOrder>,
     deadline: Instant,
 ) -> Result<(), ServeError> {
@@ -97,11 +97,14 @@ pub(crate) async fn submit(
     Ok(())
 }
 
-fn by_shard(router: &Router, operations: Vec<AgreementOrder>) -> BTreeMap<GroupId, Vec<AgreementOrder>> {
+fn by_shard(router: &ShardRouter, operations: Vec<AgreementOrder>) -> BTreeMap<GroupId, Vec<AgreementOrder>> {
     let directory = router.directory();
     let mut parts: BTreeMap<GroupId, Vec<AgreementOrder>> = BTreeMap::new();
     for operation in operations {
-        parts.entry(directory.shard_of_owner(Owner::of(operation.account_id))).or_default().push(operation);
+        parts
+            .entry(directory.shard_of_owner(OwningCustomer::of(operation.account_id)))
+            .or_default()
+            .push(operation);
     }
     parts
 }
@@ -111,7 +114,7 @@ fn encode(operations: &[AgreementOrder]) -> Bytes {
 }
 
 async fn submit_to(
-    router: &Router,
+    router: &ShardRouter,
     group: GroupId,
     messages: &[AgreementOrder],
     deadline: Instant,
@@ -121,7 +124,7 @@ async fn submit_to(
 }
 
 async fn replies_from(
-    router: &Router,
+    router: &ShardRouter,
     group: GroupId,
     operations: &[AgreementOrder],
     deadline: Instant,

@@ -7,8 +7,8 @@
 //!
 //! **Limit.** If no reachable peer has newer information, an outdated copy is treated as current.
 
-use super::identity::Identity;
-use super::router::Router;
+use super::identity::DataDirectoryIdentity;
+use super::router::ShardRouter;
 use crate::error::NodeError;
 use crate::peer_request::PeerRequest;
 use fen_net::{DiskHistory, Incarnation, Link, Links, NetError, NodeId, NodeStart, ObservedDisk, StreamKind};
@@ -32,24 +32,24 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(300);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
 /// A node's records about its own disk and those of its peers.
-pub(crate) struct DiskRecords {
+pub(crate) struct DiskIdentityRecords {
     incarnation: Incarnation,
     start_count: u64,
     starts: Vec<u64>,
     logs: LogWitness,
     peers: Mutex<BTreeMap<u64, NodeStart>>,
     changed: Notify,
-    identity: Mutex<Identity>,
+    identity: Mutex<DataDirectoryIdentity>,
 }
 
-impl fmt::Debug for DiskRecords {
+impl fmt::Debug for DiskIdentityRecords {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "DiskRecords(start {})", self.start_count)
     }
 }
 
-impl DiskRecords {
-    pub(crate) fn new(identity: Identity, logs: LogWitness) -> Self {
+impl DiskIdentityRecords {
+    pub(crate) fn new(identity: DataDirectoryIdentity, logs: LogWitness) -> Self {
         Self {
             incarnation: identity.instance,
             start_count: identity.start_number,
@@ -82,7 +82,7 @@ impl DiskRecords {
     }
 }
 
-impl DiskHistory for DiskRecords {
+impl DiskHistory for DiskIdentityRecords {
     fn start_number(&self) -> u64 {
         self.start_count
     }
@@ -124,7 +124,7 @@ impl DiskHistory for DiskRecords {
 }
 
 /// Returns all other nodes in the cluster directory, with their addresses.
-fn peers(router: &Router) -> Vec<(NodeId, String)> {
+fn peers(router: &ShardRouter) -> Vec<(NodeId, String)> {
     let directory = router.directory();
     let others = directory.nodes.iter().filter(|(node, _)| **node != router.node().0);
     others.map(|(node, entry)| (NodeId(*node), entry.peer_address.clone())).collect()
@@ -173,7 +173,7 @@ async fn contact_peer(links: &Links, node: NodeId, link: Link) {
 }
 
 /// Completes a handshake with every reachable peer before this node joins any group.
-pub(crate) async fn contact_peers(links: &Links, router: &Router) -> Result<(), NodeError> {
+pub(crate) async fn contact_peers(links: &Links, router: &ShardRouter) -> Result<(), NodeError> {
     let handshakes = peers(router)
         .into_iter()
         .map(|(node, address)| contact_peer(links, node, links.link(node, &address, StreamKind::Forward)));
@@ -184,7 +184,7 @@ pub(crate) async fn contact_peers(links: &Links, router: &Router) -> Result<(), 
 }
 
 /// Notifies all peers, so that this node is reported in the status of every node.
-async fn notify_peers(links: &Links, router: &Router) {
+async fn notify_peers(links: &Links, router: &ShardRouter) {
     let notifications = peers(router).into_iter().map(|(node, address)| async move {
         handshake(&links.link_to_address(node, &address, StreamKind::Forward)).await;
     });
@@ -193,10 +193,10 @@ async fn notify_peers(links: &Links, router: &Router) {
 
 /// Records observations of peers' disks until the node stops. If this node's own disk turns out to be
 /// outdated, the reason is sent to `stale_reason`.
-pub(crate) async fn watch(
-    records: Arc<DiskRecords>,
+pub(crate) async fn watch_for_stale_disks(
+    records: Arc<DiskIdentityRecords>,
     executor: Executor,
-    (links, router): (Links, Router),
+    (links, router): (Links, ShardRouter),
     stale_reason: watch::Sender<Option<String>>,
 ) {
     let withdrawal = async {
@@ -207,7 +207,7 @@ pub(crate) async fn watch(
 
 /// Waits until a peer reports that this node's disk is outdated, then stops all groups and returns the
 /// reason.
-async fn withdraw_when_stale(links: &Links, router: &Router) -> String {
+async fn withdraw_when_stale(links: &Links, router: &ShardRouter) -> String {
     let mut stale = links.peer_versions().stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
     let Ok(reason) = detected else { return std::future::pending().await };
@@ -225,15 +225,15 @@ mod tests {
     use fen_store::wal::WalOptions;
     use std::path::Path;
 
-    fn records(disk: &MemoryDisk) -> DiskRecords {
+    fn records(disk: &MemoryDisk) -> DiskIdentityRecords {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let log =
             LogWriter::open(&Executor::Threads, Arc::new(MemoryDisk::new()), Path::new("log"), &options, 1);
-        DiskRecords::new(Identity::open(disk).unwrap(), log.unwrap().witness())
+        DiskIdentityRecords::new(DataDirectoryIdentity::open(disk).unwrap(), log.unwrap().witness())
     }
 
     /// Returns a peer's observation of a start.
-    fn observation_of(records: &DiskRecords) -> ObservedDisk {
+    fn observation_of(records: &DiskIdentityRecords) -> ObservedDisk {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
         ObservedDisk {
             start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start },

@@ -30,23 +30,23 @@ mod splits;
 pub(crate) mod state;
 pub(crate) mod status;
 
-use super::router::Router;
-use crate::environment::Environment;
+use super::router::ShardRouter;
+use crate::environment::NodeEnvironment;
 use fence::FenceWatch;
-use follower::Follower;
+use follower::StandbyReplicator;
 
 /// Checks whether this site is fenced, then returns the node's two-site background task, which runs until the
 /// node stops.
 pub(crate) async fn start(
-    router: Router,
-    environment: &Environment,
+    router: ShardRouter,
+    environment: &NodeEnvironment,
     cluster: u128,
 ) -> impl Future<Output = ()> + Send + use<> {
     let (executor, archive) = (environment.executor.clone(), environment.archive.clone());
-    let reports = progress::collect(router.clone(), executor.clone(), cluster, archive.clone());
+    let reports = progress::poll_standby_reports(router.clone(), executor.clone(), cluster, archive.clone());
     let fence = FenceWatch::new(router.clone(), executor.clone(), (cluster, archive));
     fence.check_at_startup().await;
-    let follower = Follower::new(router, executor, environment.followed_archive.clone());
+    let follower = StandbyReplicator::new(router, executor, environment.followed_archive.clone());
     async move {
         tokio::join!(fence.run(), follower.run(), reports);
     }

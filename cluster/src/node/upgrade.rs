@@ -74,6 +74,6 @@ impl NodeContext {
             return Ok(());
         }
         let version = u16::try_from(target).unwrap_or(u16::MAX);
-        self.router.change(&DirectoryChange::RaiseBehaviour { version }, deadline).await
+        self.router.submit_directory_change(&DirectoryChange::RaiseBehaviour { version }, deadline).await
     }
 }

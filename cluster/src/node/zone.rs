@@ -1,17 +1,17 @@
 //! Records the zone from this node's configuration in the cluster directory, where the balancer reads it.
 
 use crate::directory::{BalancerChange, Directory, DirectoryChange};
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// The timeout for one attempt.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(3);
+const ZONE_CHANGE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The minimum interval between attempts.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// Runs until the node stops. A node without a zone proposes nothing, unless it used to have one.
-pub(crate) async fn report(router: Router, zone: Option<String>) {
+pub(crate) async fn report_node_zone(router: ShardRouter, zone: Option<String>) {
     let node = router.node().0;
     let is_outdated = |directory: &Directory| {
         directory.has_balancer()
@@ -22,7 +22,9 @@ pub(crate) async fn report(router: Router, zone: Option<String>) {
     let mut changes = router.directory_changes();
     while changes.wait_for(|directory| is_outdated(directory)).await.is_ok() {
         let change = DirectoryChange::Balancer(BalancerChange::Zone { node, zone: zone.clone() });
-        if let Err(error) = router.change(&change, Instant::now() + CHANGE_TIMEOUT).await {
+        if let Err(error) =
+            router.submit_directory_change(&change, Instant::now() + ZONE_CHANGE_TIMEOUT).await
+        {
             tracing::debug!(fault = %error, "cannot record this node's zone yet");
         }
         tokio::time::sleep(RETRY_DELAY).await;

@@ -21,7 +21,7 @@ pub(super) const NAMED_QUERY_TAG: u8 = 36;
 enum QueryCost {
     Quick,
     Long,
-    /// Slow, and runs on the thread that applies commands, which it blocks; see `Router::read_from_follower`.
+    /// Slow, and runs on the thread that applies commands, which it blocks; see `ShardRouter::read_from_follower`.
     Blocking,
 }
 
@@ -35,7 +35,7 @@ macro_rules! queries {
         }
 
         /// The query numbers of protocol 3.
-        const NUMBERS: &[(u8, &str)] = &[$($(($number, stringify!($name)),)?)*];
+        const PROTOCOL_3_QUERY_NUMBERS: &[(u8, &str)] = &[$($(($number, stringify!($name)),)?)*];
 
         impl ShardQuery {
             /// Returns whether the query is slow on a large book.
@@ -151,7 +151,7 @@ queries! {
     /// The callers that opened the given accounts, in the same format.
     Long OpenedBy(ids: wire::Ids);
     /// The amounts that a user was allowed to move without approval today across all shards; sent to the
-    /// first shard. Returns [`DaySum`](fen_access::day_sums::DaySum)s as JSON.
+    /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DaySum)s as JSON.
     Quick AllowedToday(person: wire::Command);
     /// The details that loan events leave for the ledger to determine. Returns JSON with an `OrderDetails`
     /// for each.
@@ -212,7 +212,8 @@ impl ShardQuery {
     /// by name, and the node rejects it.
     pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
         let (name, is_old) = (self.name(), protocol < BY_NAME_SINCE);
-        if let Some((number, _)) = NUMBERS.iter().find(|(_, known)| is_old && *known == name) {
+        if let Some((number, _)) = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(_, known)| is_old && *known == name)
+        {
             bytes.put_u8(*number);
             self.put_message(bytes);
         } else if let Self::AuditBehind(index) = self
@@ -241,7 +242,7 @@ impl ShardQuery {
         if let Some(index) = bytes.first_chunk().filter(|_| tag == AUDIT_TAG) {
             return Ok(Self::AuditBehind(u64::from_le_bytes(*index)));
         }
-        let name = NUMBERS.iter().find(|(number, _)| *number == tag).map(|(_, name)| name);
+        let name = PROTOCOL_3_QUERY_NUMBERS.iter().find(|(number, _)| *number == tag).map(|(_, name)| name);
         Self::by_name(name.ok_or_else(|| format!("unknown query number {tag}"))?, bytes)
     }
 }
@@ -270,7 +271,7 @@ mod tests {
             assert_eq!((bytes[0], &bytes[1..]), (number, &message[..]), "{query:?}");
             assert_eq!(ShardQuery::decode(number, Bytes::from(message)), Ok(query));
         }
-        assert_eq!(NUMBERS.len(), 33, "new queries must not be given a number");
+        assert_eq!(PROTOCOL_3_QUERY_NUMBERS.len(), 33, "new queries must not be given a number");
         let mut bytes = BytesMut::new();
         ShardQuery::Portfolio.encode(BY_NAME_SINCE, &mut bytes);
         assert_eq!(&bytes[..], b"\x24\x09Portfolio");

@@ -27,17 +27,17 @@ pub(crate) use customers::CustomerView;
 pub use grants::parse_rejection;
 pub(crate) use time::ClockSlew;
 
-use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer};
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::id_entries;
-use crate::shard::id_records::IdRecords;
+use crate::shard::id_records::ForwardingRecords;
 use crate::shard::lending_quotas::{self, LendingQuotas};
 use crate::shard::slot_ownership::SlotOwnership;
 use bytes::Bytes;
 use fen_access::ShardGrants;
-use fen_access::shard_grants::Requesters;
+use fen_access::shard_grants::RequesterAndApprover;
 use fen_api::records::PackedResult;
 use fen_api::replies;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
@@ -63,7 +63,7 @@ const _: () = assert!(
     Release::CURRENT.behaviour == Behaviour::NEWEST.get(),
     "the node and the book must support the same behaviour version"
 );
-const RESOLVES_PENDING: TransferFlags =
+const POST_OR_VOID_FLAGS: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// A shard's ledger. See the module documentation.
@@ -74,7 +74,7 @@ pub struct ShardLedger {
     customer_records: CustomerRecords,
     /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
-    id_records: IdRecords,
+    id_records: ForwardingRecords,
     lending_quotas: LendingQuotas,
     /// The newest behaviour version that this binary supports; see [`fen_net::Release`].
     behaviour_max: u16,
@@ -82,7 +82,7 @@ pub struct ShardLedger {
     /// The caller of the command being applied; empty between log entries.
     caller: grants::CallerEntry,
     /// The most recent caller name and its parsed form.
-    parsed_caller: (String, Requesters),
+    parsed_caller: (String, RequesterAndApprover),
     /// The grants in effect at this log position.
     grants: ShardGrants,
     /// The leader's clock for the command being applied.
@@ -91,7 +91,7 @@ pub struct ShardLedger {
 }
 
 /// A transfer to another shard that has settled, with its result.
-type SettledTransfer = (Milestone, TransferId, PackedResult);
+type SettledTransfer = (TransferMilestone, TransferId, PackedResult);
 
 fn invalid_entry(reason: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("invalid log entry: {reason}"))
@@ -113,7 +113,7 @@ impl ShardLedger {
             cross_shard_transfers,
             customer_records: CustomerRecords::default(),
             slot_ownership,
-            id_records: IdRecords::default(),
+            id_records: ForwardingRecords::default(),
             lending_quotas: LendingQuotas::default(),
             behaviour_max,
             pace,
@@ -167,7 +167,7 @@ impl ShardLedger {
     }
 
     /// Returns the pacing state of the shard's clock.
-    pub(crate) fn pace(&self) -> ClockSlew {
+    pub(crate) fn clock_slew(&self) -> ClockSlew {
         self.pace
     }
 
@@ -186,7 +186,11 @@ impl ShardLedger {
             return Some(0);
         }
         let (clock, next) = (book.clock().get(), book.next_expiry()?.get());
-        Some(if self.behaviour() >= time::SINCE { self.pace.wall_time_at(clock, next) } else { next })
+        Some(if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
+            self.pace.wall_time_at(clock, next)
+        } else {
+            next
+        })
     }
 
     /// Returns the accounts, transfers and history.
@@ -294,10 +298,10 @@ impl ShardLedger {
             self.lending_quotas.revoke_all();
             return Ok(Bytes::new());
         }
-        if number == customer_records::KIND {
+        if number == customer_records::RECORDS_COMMAND_KIND {
             return self.apply_customer_command(body);
         }
-        if number == steps::kind::CALLER {
+        if number == steps::kind::SET_CALLER {
             self.apply_caller(body)?;
             return Ok(Bytes::new());
         }
@@ -307,7 +311,7 @@ impl ShardLedger {
         if id_entries::is_record_command(number) {
             return self.apply_record_command(number, body);
         }
-        if number == lending_quotas::KIND {
+        if number == lending_quotas::QUOTA_COMMAND_KIND {
             return self.apply_quota_command(body);
         }
         self.proposed_time = proposed_time_ns;
@@ -327,38 +331,41 @@ impl ShardLedger {
     fn apply_admitted(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
         let counts = self.usage_of(number, body);
         let response = match number {
-            steps::kind::OUT => self.apply_outgoing(
+            steps::kind::RESERVE_ON_SOURCE => self.apply_outgoing(
                 proposed_time_ns,
-                steps::read(body).map_err(invalid_entry)?,
+                steps::borrow_aligned_records(body).map_err(invalid_entry)?,
                 CrossShardFlags::Trusted,
             )?,
-            steps::kind::IN => {
+            steps::kind::APPLY_LEG_ON_TARGET => {
                 let (pair, legs) = steps::decode_step(body).map_err(invalid_entry)?;
                 self.apply_incoming(proposed_time_ns, pair, legs)?
             }
-            steps::kind::ABANDON => {
+            steps::kind::ABANDON_LEG_ON_TARGET => {
                 let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry)?;
                 self.abort_legs(proposed_time_ns, legs)?
             }
-            steps::kind::DECIDE => {
-                self.decide(proposed_time_ns, steps::read(body).map_err(invalid_entry)?)?
-            }
-            steps::kind::END => {
+            steps::kind::DECIDE_ON_SOURCE => self.apply_leg_decisions(
+                proposed_time_ns,
+                steps::borrow_aligned_records(body).map_err(invalid_entry)?,
+            )?,
+            steps::kind::END_LEG_ON_TARGET => {
                 let (_pair, ends) = steps::decode_step(body).map_err(invalid_entry)?;
                 self.resolve_legs(proposed_time_ns, ends)?
             }
-            steps::kind::BEHAVE => {
+            steps::kind::ACTIVATE_BEHAVIOUR => {
                 let version = <[u8; 2]>::try_from(body)
                     .map_err(|_| invalid_entry("a behaviour version must be two bytes"))?;
                 self.set_behaviour(u16::from_le_bytes(version))?;
                 Bytes::new()
             }
-            steps::kind::GRANTS => self.apply_grants(proposed_time_ns, body)?,
-            steps::kind::DAY_SUM => self.apply_daily_total(proposed_time_ns, body)?,
-            steps::kind::ENDED => self.remove_completed(steps::read(body).map_err(invalid_entry)?),
+            steps::kind::REPLACE_GRANTS => self.apply_grants(proposed_time_ns, body)?,
+            steps::kind::DAILY_ALLOWANCE => self.apply_daily_total(proposed_time_ns, body)?,
+            steps::kind::RECORD_LEG_END_ON_SOURCE => {
+                self.remove_completed(steps::borrow_aligned_records(body).map_err(invalid_entry)?)
+            }
             kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing(
                 proposed_time_ns,
-                steps::read(body).map_err(invalid_entry)?,
+                steps::borrow_aligned_records(body).map_err(invalid_entry)?,
                 CrossShardFlags::Untrusted,
             )?,
             kind::CREATE_TRANSFERS_WITH_BALANCES | kind::END_CHAINS
@@ -371,9 +378,10 @@ impl ShardLedger {
                     "only the cluster directory may change a shard's behaviour version",
                 ));
             }
-            _book => replies::pack(
-                &self.post(proposed_time_ns, &Command::of_log(number, body).map_err(invalid_entry)?)?,
-            ),
+            _book => replies::pack(&self.timestamp_and_apply(
+                proposed_time_ns,
+                &Command::of_log(number, body).map_err(invalid_entry)?,
+            )?),
         };
         self.record_usage(counts, number, &response);
         self.cross_shard_transfers.void_expired(self.shard.book());
@@ -382,12 +390,12 @@ impl ShardLedger {
     }
 
     /// Assigns a timestamp to a command and applies it to the book.
-    fn post(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
+    fn timestamp_and_apply(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
         let timestamps =
             u64::try_from(self.shard.book().timestamp_count(command)).map_err(io::Error::other)?;
         let clock = self.shard.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
-        let time = if self.behaviour() >= time::SINCE {
+        let time = if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
             self.pace.next(clock, proposed_time_ns)
         } else {
             proposed_time_ns
@@ -406,7 +414,7 @@ impl ShardLedger {
         if events.is_empty() {
             return Ok(Vec::new());
         }
-        match self.post(proposed_time_ns, &Command::CreateTransfers(events))? {
+        match self.timestamp_and_apply(proposed_time_ns, &Command::CreateTransfers(events))? {
             Reply::Transfers(outcomes) => Ok(outcomes),
             Reply::Accounts(_)
             | Reply::Receipts(_)
@@ -516,21 +524,21 @@ impl ShardLedger {
             return Ok(false);
         }
         if number == kind::END_CHAINS {
-            let ends: &[ChainEnd] = steps::read(body).map_err(invalid_entry)?;
+            let ends: &[ChainEnd] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
             return Ok(ends.iter().any(|end| self.is_payee_leg(end.pending_id)));
         }
-        let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
+        let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
         Ok(events
             .iter()
-            .any(|event| event.flags.intersects(RESOLVES_PENDING) && self.is_payee_leg(event.pending_id)))
+            .any(|event| event.flags.intersects(POST_OR_VOID_FLAGS) && self.is_payee_leg(event.pending_id)))
     }
 
     fn may_resolve_cross_shard(&self, body: &[u8]) -> io::Result<bool> {
         if self.cross_shard_transfers.is_empty() && self.slot_ownership.is_none() {
             return self.resolves_payee_leg(kind::CREATE_TRANSFERS, body);
         }
-        let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
-        Ok(events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING)))
+        let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
+        Ok(events.iter().any(|event| event.flags.intersects(POST_OR_VOID_FLAGS)))
     }
 
     /// Opens any missing clearing accounts to or from other shards.
@@ -545,7 +553,7 @@ impl ShardLedger {
         };
         let missing: Vec<Account> = missing.map(account).collect();
         if !missing.is_empty() {
-            self.post(proposed_time_ns, &Command::CreateAccounts(&missing))?;
+            self.timestamp_and_apply(proposed_time_ns, &Command::CreateAccounts(&missing))?;
         }
         Ok(())
     }

@@ -5,9 +5,9 @@
 
 use super::books::grants::CallerEntry;
 use bytes::Bytes;
-use fen_access::day_sums::DaySum;
+use fen_access::day_sums::DailyTotal;
 use fen_access::principal::PrincipalKind;
-use fen_access::shard_grants::Requesters;
+use fen_access::shard_grants::RequesterAndApprover;
 use fen_access::{Operation, Principal};
 use fen_net::CertificateId;
 use std::future::Future;
@@ -34,7 +34,7 @@ pub(crate) struct DailyAllowance {
     /// The command's identifier.
     pub(crate) command: String,
     /// The amounts that each event adds to the daily totals.
-    pub(crate) events: Vec<Vec<DaySum>>,
+    pub(crate) events: Vec<Vec<DailyTotal>>,
     /// Whether the same command was allowed before, in which case its completed events are already counted.
     pub(crate) is_retry: bool,
     /// Whether a shard has executed a part of the command, or may have.
@@ -88,7 +88,7 @@ impl LoggedIdentity {
     }
 
     /// Returns the version of the directory's grants against which the caller was authorised.
-    pub(crate) fn grants(&self) -> u32 {
+    pub(crate) fn grants_version(&self) -> u32 {
         self.grants
     }
 
@@ -146,7 +146,7 @@ impl Caller {
     }
 
     /// Sets whether the request is a merged batch.
-    pub(crate) fn merged(self, is_merged: bool) -> Self {
+    pub(crate) fn with_merged_batch(self, is_merged: bool) -> Self {
         Self { is_merged, ..self }
     }
 
@@ -215,7 +215,7 @@ impl Caller {
         logged_identity.grants = grants;
         if approved_by.is_some() || logged_identity.has_approver {
             let requesters =
-                Requesters { requester: self.principal.clone(), released_by: approved_by.cloned() };
+                RequesterAndApprover { requester: self.principal.clone(), released_by: approved_by.cloned() };
             (logged_identity.name, logged_identity.has_approver) =
                 (Arc::from(requesters.to_string()), approved_by.is_some());
         }

@@ -1,6 +1,6 @@
 //! The start of a shard that a split creates from a snapshot of its parent.
 
-use super::machine::followed::{followed_in, set_copied_at, set_followed};
+use super::machine::followed::{last_followed_index, set_copied_at, set_last_followed_index};
 use super::machine::{TIME_PAGE, read_meta};
 use super::snapshot::install::SnapshotRewrite;
 use fen_raft::SnapshotMark;
@@ -22,14 +22,14 @@ impl SnapshotRewrite for CopyStart {
     /// Turns the parent's page of log positions into the new shard's.
     fn rewrite(&self, id: PageId, page: &mut [u8], header: &[u8]) -> io::Result<()> {
         let Some(start) = self.mark.position.filter(|_| id == TIME_PAGE) else { return Ok(()) };
-        if followed_in(page) != self.followed {
+        if last_followed_index(page) != self.followed {
             return Err(io::Error::other(
                 "the parent shard is not at the entry at which the primary copied it",
             ));
         }
         let own = read_meta(header)?.position.map_or(0, |position| position.index);
         set_copied_at(page, self.followed.unwrap_or(own));
-        set_followed(page, self.followed.map(|_| start.index));
+        set_last_followed_index(page, self.followed.map(|_| start.index));
         Ok(())
     }
 }

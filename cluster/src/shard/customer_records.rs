@@ -23,14 +23,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, LazyLock};
 
 /// The command kind of a [`RecordsCommand`].
-pub(crate) const KIND: u16 = 360;
+pub(crate) const RECORDS_COMMAND_KIND: u16 = 360;
 /// The checkpoint table of the records. Present from behaviour version 6, once the shard has any.
-pub(crate) const TABLE: u16 = 285;
+pub(crate) const CUSTOMER_RECORDS_TABLE_ID: u16 = 285;
 /// The response to a command that expected other versions. An applied command has an empty response.
-pub(crate) const CONFLICT: &[u8] = &[1];
+pub(crate) const VERSION_CONFLICT_RESPONSE: &[u8] = &[1];
 
 /// The number of applied commands that are recognised when they are retried.
-const RECENT_MAX: usize = 1_024;
+const RECENT_COMMANDS_MAX: usize = 1_024;
 
 /// Returns a customer's slot. Customer 0 does not exist, but can be named as a payer.
 pub(crate) fn slot_of(customer: u64) -> Slot {
@@ -55,13 +55,13 @@ pub(crate) fn all_slots() -> &'static [Slot] {
 
 /// Identifies a customer's details or the text of one of their payments.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub(crate) struct RecordId {
+pub(crate) struct CustomerRecordId {
     pub(crate) customer: u64,
     /// The lower half of the payment's id, or `None` for the customer's details.
     pub(crate) payment: Option<u64>,
 }
 
-impl RecordId {
+impl CustomerRecordId {
     pub(crate) fn details(customer: u64) -> Self {
         Self { customer, payment: None }
     }
@@ -98,7 +98,7 @@ impl StoredRecord {
 /// Replaces a record if it still has the expected version, which is 0 for a record that does not exist.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RecordWrite {
-    pub(crate) id: RecordId,
+    pub(crate) id: CustomerRecordId,
     pub(crate) expected_version: u64,
     pub(crate) record: StoredRecord,
 }
@@ -114,15 +114,15 @@ pub(crate) struct RecordsCommand {
 }
 
 /// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
-type SlotRecords = immutable_chunkmap::map::Map<RecordId, StoredRecord, 16>;
+type SlotRecords = immutable_chunkmap::map::Map<CustomerRecordId, StoredRecord, 16>;
 /// Pairs of a payment and its payer.
-type Payers = BTreeSet<(u64, u64)>;
+type PaymentPayerPairs = BTreeSet<(u64, u64)>;
 
 #[derive(Clone, Default)]
 struct RecordsState {
     slots: BTreeMap<Slot, Arc<SlotRecords>>,
     /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
-    payers: BTreeMap<Slot, Arc<Payers>>,
+    payers: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
     recent_commands: VecDeque<u128>,
     is_migrated: bool,
 }
@@ -147,17 +147,17 @@ impl CustomerRecords {
     }
 
     /// Returns a record or its tombstone.
-    pub(crate) fn get(&self, id: RecordId) -> Option<&StoredRecord> {
+    pub(crate) fn get(&self, id: CustomerRecordId) -> Option<&StoredRecord> {
         self.0.slots.get(&id.slot())?.get(&id)
     }
 
     /// Returns a record that has not been erased.
-    pub(crate) fn live(&self, id: RecordId) -> Option<&StoredRecord> {
+    pub(crate) fn live(&self, id: CustomerRecordId) -> Option<&StoredRecord> {
         self.get(id).filter(|record| !record.is_erased())
     }
 
     /// Returns a record's version, or 0 if it never existed.
-    pub(crate) fn version(&self, id: RecordId) -> u64 {
+    pub(crate) fn version(&self, id: CustomerRecordId) -> u64 {
         self.get(id).map_or(0, |record| record.version)
     }
 
@@ -167,21 +167,25 @@ impl CustomerRecords {
     }
 
     /// Returns the records and tombstones of a slot.
-    pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = (RecordId, &StoredRecord)> {
+    pub(crate) fn in_slot(&self, slot: Slot) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
         self.0.slots.get(&slot).into_iter().flat_map(|records| &**records).map(|(id, record)| (*id, record))
     }
 
     /// Returns a customer's details and payment texts, including tombstones.
-    pub(crate) fn of_customer(&self, customer: u64) -> impl Iterator<Item = (RecordId, &StoredRecord)> {
-        let range = RecordId::details(customer)..=RecordId { customer, payment: Some(u64::MAX) };
+    pub(crate) fn of_customer(
+        &self,
+        customer: u64,
+    ) -> impl Iterator<Item = (CustomerRecordId, &StoredRecord)> {
+        let range =
+            CustomerRecordId::details(customer)..=CustomerRecordId { customer, payment: Some(u64::MAX) };
         let records = self.0.slots.get(&slot_of(customer)).into_iter();
         records.flat_map(move |records| records.range(range.clone())).map(|(id, record)| (*id, record))
     }
 
     /// Returns the latest live text of a payment.
-    pub(crate) fn text_of(&self, payment: u64) -> Option<RecordId> {
+    pub(crate) fn text_of(&self, payment: u64) -> Option<CustomerRecordId> {
         let payers = self.0.payers.get(&slot_of(payment))?.range((payment, 0)..=(payment, u64::MAX));
-        let texts = payers.map(|(_, payer)| RecordId { customer: *payer, payment: Some(payment) });
+        let texts = payers.map(|(_, payer)| CustomerRecordId { customer: *payer, payment: Some(payment) });
         texts.filter(|id| self.live(*id).is_some()).max_by_key(|id| self.version(*id))
     }
 
@@ -197,7 +201,7 @@ impl CustomerRecords {
     }
 
     /// Returns the records of a slot that another clone lacks, has in addition or has in another version.
-    pub(crate) fn changed_records(&self, other: &Self, slot: Slot) -> Vec<RecordId> {
+    pub(crate) fn changed_records(&self, other: &Self, slot: Slot) -> Vec<CustomerRecordId> {
         let (mut changed, mut others) = (Vec::new(), other.in_slot(slot).peekable());
         for (id, record) in self.in_slot(slot) {
             while let Some((removed, _)) = others.next_if(|(other_id, _)| *other_id < id) {
@@ -231,7 +235,7 @@ impl CustomerRecords {
         }
         let state = Arc::make_mut(&mut self.0);
         state.is_migrated |= command.completes_migration;
-        if state.recent_commands.len() == RECENT_MAX {
+        if state.recent_commands.len() == RECENT_COMMANDS_MAX {
             state.recent_commands.pop_front();
         }
         state.recent_commands.push_back(command.id);
@@ -246,7 +250,7 @@ impl CustomerRecords {
         }
     }
 
-    fn insert(&mut self, id: RecordId, record: StoredRecord) {
+    fn insert(&mut self, id: CustomerRecordId, record: StoredRecord) {
         let state = Arc::make_mut(&mut self.0);
         if let Some(payment) = id.payment {
             Arc::make_mut(state.payers.entry(slot_of(payment)).or_default()).insert((payment, id.customer));

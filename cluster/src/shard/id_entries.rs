@@ -3,23 +3,23 @@
 //! ```text
 //! id u128 | owner u64 | generation u64 | kind u8 | code u8        34 bytes, little-endian
 //! ```
-//! The meaning of the code depends on the list. A code's number is its position in [`ByteCode::ALL`], so new codes
+//! The meaning of the code depends on the list. A code's number is its position in [`SingleByteEncoding::ALL`], so new codes
 //! go at the end.
 
-use crate::shard::new_ids::{IdKind, OwnedId, Owner};
+use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer};
 use bytes::{Buf, BufMut, Bytes};
 
-/// The command kind that changes forwarding records. The body has [`RecordChange`] entries, and the response has the
-/// resulting [`Presence`] of each.
-pub(crate) const CHANGE_RECORDS: u16 = 330;
+/// The command kind that changes forwarding records. The body has [`ForwardingRecordChange`] entries, and the response has the
+/// resulting [`IdPresence`] of each.
+pub(crate) const CHANGE_FORWARDING_RECORDS: u16 = 330;
 /// The command kind that advances a shard's [`BackfillStage`]. The body is one byte, and the response is empty.
-pub(crate) const ADVANCE_STAGE: u16 = 331;
+pub(crate) const ADVANCE_BACKFILL_STAGE: u16 = 331;
 
 /// The size of an encoded entry.
 pub(crate) const ENTRY_BYTES: usize = 34;
 
 /// A value that is encoded as one byte.
-pub(crate) trait ByteCode: Copy + PartialEq + 'static {
+pub(crate) trait SingleByteEncoding: Copy + PartialEq + 'static {
     /// All values, in the order of their numbers.
     const ALL: &'static [Self];
 
@@ -32,17 +32,17 @@ pub(crate) trait ByteCode: Copy + PartialEq + 'static {
     }
 }
 
-impl ByteCode for () {
+impl SingleByteEncoding for () {
     const ALL: &'static [Self] = &[()];
 }
 
-impl ByteCode for IdKind {
+impl SingleByteEncoding for IdKind {
     const ALL: &'static [Self] = &[Self::Loan, Self::Receivable, Self::Decision];
 }
 
 /// A change to a forwarding record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum RecordChange {
+pub(crate) enum ForwardingRecordChange {
     /// Writes the record unless it names another slot and its generation differs from the entry's.
     Claim,
     /// Removes the record if it has the entry's generation.
@@ -51,26 +51,26 @@ pub(crate) enum RecordChange {
     Register,
 }
 
-impl ByteCode for RecordChange {
+impl SingleByteEncoding for ForwardingRecordChange {
     const ALL: &'static [Self] = &[Self::Claim, Self::Release, Self::Register];
 }
 
 /// The purpose of a query about an id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Purpose {
+pub(crate) enum IdQueryPurpose {
     /// Finds the object or its forwarding record. The entry's owner is ignored.
     Locate,
     /// Also checks whether the leader is about to create the object for the entry's owner.
     Probe,
 }
 
-impl ByteCode for Purpose {
+impl SingleByteEncoding for IdQueryPurpose {
     const ALL: &'static [Self] = &[Self::Locate, Self::Probe];
 }
 
 /// A shard's knowledge of an id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Presence {
+pub(crate) enum IdPresence {
     /// The shard has neither the object nor a forwarding record.
     Absent,
     /// The shard has a forwarding record, with the entry's owner and generation.
@@ -81,7 +81,7 @@ pub(crate) enum Presence {
     Announced,
 }
 
-impl ByteCode for Presence {
+impl SingleByteEncoding for IdPresence {
     const ALL: &'static [Self] = &[Self::Absent, Self::Forwarded, Self::Here, Self::Announced];
 }
 
@@ -97,7 +97,7 @@ pub(crate) enum BackfillStage {
     Complete,
 }
 
-impl ByteCode for BackfillStage {
+impl SingleByteEncoding for BackfillStage {
     const ALL: &'static [Self] = &[Self::Pending, Self::Exported, Self::Complete];
 }
 
@@ -110,7 +110,7 @@ pub(crate) struct IdEntry<C> {
     pub(crate) code: C,
 }
 
-impl<C: ByteCode> IdEntry<C> {
+impl<C: SingleByteEncoding> IdEntry<C> {
     /// Creates an entry without a generation.
     pub(crate) fn new(object: OwnedId, code: C) -> Self {
         Self { object, generation: 0, code }
@@ -132,14 +132,15 @@ impl<C: ByteCode> IdEntry<C> {
         if bytes.len() != ENTRY_BYTES {
             return None;
         }
-        let (id, owner, generation) = (bytes.get_u128_le(), Owner(bytes.get_u64_le()), bytes.get_u64_le());
+        let (id, owner, generation) =
+            (bytes.get_u128_le(), OwningCustomer(bytes.get_u64_le()), bytes.get_u64_le());
         let (kind, code) = (IdKind::from_number(bytes.get_u8())?, C::from_number(bytes.get_u8())?);
         Some(Self { object: OwnedId { kind, id, owner }, generation, code })
     }
 }
 
 /// Encodes a list of entries.
-pub(crate) fn encode<C: ByteCode>(entries: &[IdEntry<C>]) -> Bytes {
+pub(crate) fn encode<C: SingleByteEncoding>(entries: &[IdEntry<C>]) -> Bytes {
     let mut bytes = Vec::with_capacity(entries.len() * ENTRY_BYTES);
     for entry in entries {
         entry.put(&mut bytes);
@@ -148,19 +149,19 @@ pub(crate) fn encode<C: ByteCode>(entries: &[IdEntry<C>]) -> Bytes {
 }
 
 /// Decodes a list of entries, or returns `None` if it is malformed.
-pub(crate) fn decode<C: ByteCode>(bytes: &[u8]) -> Option<Vec<IdEntry<C>>> {
+pub(crate) fn decode<C: SingleByteEncoding>(bytes: &[u8]) -> Option<Vec<IdEntry<C>>> {
     bytes.chunks(ENTRY_BYTES).map(IdEntry::read).collect()
 }
 
 /// Returns whether a command kind is one of the above.
 pub(crate) fn is_record_command(number: u16) -> bool {
-    matches!(number, CHANGE_RECORDS | ADVANCE_STAGE)
+    matches!(number, CHANGE_FORWARDING_RECORDS | ADVANCE_BACKFILL_STAGE)
 }
 
 /// Returns whether every replica can decode the body of such a command.
 pub(crate) fn is_valid_command(number: u16, body: &[u8]) -> bool {
-    if number == CHANGE_RECORDS {
-        body.len() <= fen_book::EVENTS_MAX * ENTRY_BYTES && decode::<RecordChange>(body).is_some()
+    if number == CHANGE_FORWARDING_RECORDS {
+        body.len() <= fen_book::EVENTS_MAX * ENTRY_BYTES && decode::<ForwardingRecordChange>(body).is_some()
     } else {
         matches!(body, [stage] if BackfillStage::from_number(*stage).is_some())
     }
@@ -174,7 +175,7 @@ pub(crate) struct IdListing {
     pub(crate) has_more: bool,
     /// The number of slots that the shard serves, or zero if it was never split.
     pub(crate) slots: u32,
-    pub(crate) entries: Vec<IdEntry<Presence>>,
+    pub(crate) entries: Vec<IdEntry<IdPresence>>,
 }
 
 impl IdListing {

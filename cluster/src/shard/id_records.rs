@@ -9,8 +9,10 @@
 //!
 //! **Limit.** The records stay in memory.
 
-use crate::shard::id_entries::{self, BackfillStage, ByteCode, ENTRY_BYTES, IdEntry, RecordChange};
-use crate::shard::new_ids::{IdKind, OwnedId, Owner, home_slot};
+use crate::shard::id_entries::{
+    self, BackfillStage, ENTRY_BYTES, ForwardingRecordChange, IdEntry, SingleByteEncoding,
+};
+use crate::shard::new_ids::{IdKind, OwnedId, OwningCustomer, home_slot};
 use crate::shard::page_changes::PageChanges;
 use bytes::BufMut;
 use fen_book::home::Slots;
@@ -18,7 +20,7 @@ use fen_store::checkpoint::{PAGE_BYTES, PageId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The table number of the records in a checkpoint.
-pub(crate) const TABLE: u16 = 270;
+pub(crate) const FORWARDING_RECORDS_TABLE_ID: u16 = 270;
 
 /// A page starts with the latest generation (`u64`), its number of records (`u16`) and the stage.
 const HEADER_BYTES: usize = 11;
@@ -42,9 +44,9 @@ fn encode_page(generation: u64, stage: BackfillStage, records: &[u8]) -> Vec<u8>
 
 /// The forwarding records. See the module documentation.
 #[derive(Default)]
-pub(crate) struct IdRecords {
+pub(crate) struct ForwardingRecords {
     /// The owner and generation of each id.
-    records: BTreeMap<(IdKind, u128), (Owner, u64)>,
+    records: BTreeMap<(IdKind, u128), (OwningCustomer, u64)>,
     generation: u64,
     stage: BackfillStage,
     /// The keys on each page, in order of generation. Ids are stored as bytes, which need no padding.
@@ -53,7 +55,7 @@ pub(crate) struct IdRecords {
     dirty: BTreeSet<u32>,
 }
 
-impl IdRecords {
+impl ForwardingRecords {
     pub(crate) fn is_empty(&self) -> bool {
         self.records.is_empty()
     }
@@ -76,16 +78,16 @@ impl IdRecords {
         self.get(object.kind, object.id).is_some_and(|record| !record.object.owner.shares_slot(object.owner))
     }
 
-    pub(crate) fn apply(&mut self, change: &IdEntry<RecordChange>) {
+    pub(crate) fn apply(&mut self, change: &IdEntry<ForwardingRecordChange>) {
         let OwnedId { kind, id, .. } = change.object;
         let is_expected = self.get(kind, id).is_some_and(|record| record.generation == change.generation);
         match change.code {
-            RecordChange::Claim if !is_expected && self.conflicts_with(&change.object) => {}
-            RecordChange::Claim | RecordChange::Register => {
+            ForwardingRecordChange::Claim if !is_expected && self.conflicts_with(&change.object) => {}
+            ForwardingRecordChange::Claim | ForwardingRecordChange::Register => {
                 self.generation += 1;
                 self.insert(change.object, self.generation);
             }
-            RecordChange::Release => {
+            ForwardingRecordChange::Release => {
                 if is_expected {
                     self.remove(kind, id);
                 }
@@ -130,7 +132,7 @@ impl IdRecords {
     /// no pages, so that earlier releases can read the checkpoint.
     pub(crate) fn take_changes(&mut self) -> PageChanges {
         let (mut changes, dirty) = (PageChanges::default(), std::mem::take(&mut self.dirty));
-        let id = |page| PageId { table: TABLE, page };
+        let id = |page| PageId { table: FORWARDING_RECORDS_TABLE_ID, page };
         if self.generation > 0 || self.stage != BackfillStage::Pending {
             changes.written.push((id(0), encode_page(self.generation, self.stage, &[])));
         }
@@ -173,12 +175,12 @@ mod tests {
     use super::*;
 
     /// Writes a checkpoint, checks that it restores the records, and returns the number of pages written.
-    fn checkpoint(records: &mut IdRecords, disk: &mut BTreeMap<u32, Vec<u8>>) -> usize {
+    fn checkpoint(records: &mut ForwardingRecords, disk: &mut BTreeMap<u32, Vec<u8>>) -> usize {
         let changes = records.take_changes();
         let written = changes.written.len();
         disk.retain(|page, _| changes.kept.contains(page));
         disk.extend(changes.written.into_iter().map(|(id, bytes)| (id.page, bytes)));
-        let mut restored = IdRecords::default();
+        let mut restored = ForwardingRecords::default();
         for page in disk.values() {
             assert_eq!(restored.restore(page), Ok(()));
         }
@@ -189,20 +191,20 @@ mod tests {
     #[test]
     fn checkpoint_writes_only_changed_pages() {
         let change = |id, generation, code| IdEntry {
-            object: OwnedId { kind: IdKind::Loan, id, owner: Owner(7) },
+            object: OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer(7) },
             generation,
             code,
         };
-        let (mut records, mut disk) = (IdRecords::default(), BTreeMap::new());
+        let (mut records, mut disk) = (ForwardingRecords::default(), BTreeMap::new());
         assert_eq!(checkpoint(&mut records, &mut disk), 0);
         for id in 1..=6_000 {
-            records.apply(&change(id, 0, RecordChange::Claim));
+            records.apply(&change(id, 0, ForwardingRecordChange::Claim));
         }
         assert_eq!(checkpoint(&mut records, &mut disk), 1 + 4);
         assert_eq!(checkpoint(&mut records, &mut disk), 1);
-        records.apply(&change(5, 5, RecordChange::Release));
+        records.apply(&change(5, 5, ForwardingRecordChange::Release));
         assert_eq!(checkpoint(&mut records, &mut disk), 1 + 1);
-        records.apply(&change(2_000, 0, RecordChange::Register));
+        records.apply(&change(2_000, 0, ForwardingRecordChange::Register));
         assert_eq!(checkpoint(&mut records, &mut disk), 1 + 2);
         records.retain(&Slots::NONE);
         assert_eq!((checkpoint(&mut records, &mut disk), disk.len()), (1, 1));

@@ -24,12 +24,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The command kind of a [`QuotaCommand`], in JSON. Since behaviour version 6.
-pub(crate) const KIND: u16 = 340;
+pub(crate) const QUOTA_COMMAND_KIND: u16 = 340;
 /// The checkpoint table of the quotas. Present once the shard has any.
-pub(crate) const TABLE: u16 = 290;
+pub(crate) const QUOTAS_TABLE_ID: u16 = 290;
 /// The first byte of the response to a command that needs larger quotas. A JSON list of [`QuotaDemand`]s follows.
 /// No protobuf message starts with it, because 7 is not a wire type.
-pub(crate) const NEEDS_QUOTA: u8 = 0xf7;
+pub(crate) const NEEDS_QUOTA_RESPONSE_TAG: u8 = 0xf7;
 
 /// A product's limit on each quantity of [`ProductUsage`].
 pub(crate) type UsageLimits = [Option<i128>; 2];
@@ -143,7 +143,10 @@ impl LendingQuotas {
 
 /// Divides what is left of the limits, given every shard's usage. Returns the grant for the shard that has the
 /// demand, and that for each other shard.
-pub(crate) fn divide(demand: &QuotaDemand, usages: &[ProductUsage]) -> (QuotaGrant, QuotaGrant) {
+pub(crate) fn divide_remaining_limits(
+    demand: &QuotaDemand,
+    usages: &[ProductUsage],
+) -> (QuotaGrant, QuotaGrant) {
     let limits = demand.limits;
     let left = [0, 1].map(|index| {
         limits[index].map(|limit| usages.iter().fold(limit, |left, usage| left.saturating_sub(usage[index])))

@@ -23,16 +23,16 @@ use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
 use crate::shard::books::{ClockSlew, ShardLedger, split_command};
-use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
+use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{self, CrossShardTable};
 use crate::shard::customer_records::{self, RecordPages};
-use crate::shard::id_records::{self, IdRecords};
+use crate::shard::id_records::{self, ForwardingRecords};
 use crate::shard::lending_quotas;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::slot_ownership::{self, OwnershipPages};
-use crate::shard::snapshot::{CheckpointRequest, ClearingSlots, Snapshot, Stage, install};
+use crate::shard::snapshot::{CheckpointRequest, CheckpointStage, ClearingSlots, Snapshot, install};
 use aligned_buffer::AlignedBuffer;
 use bytes::{Bytes, BytesMut};
 use checkpoint_writer::{CheckpointStep, CheckpointWriter};
@@ -85,7 +85,7 @@ pub struct ShardMachine {
     behaviour_max: u16,
     shard_folder: ShardDir,
     books: ShardLedger,
-    board: Arc<OutcomeBoard>,
+    board: Arc<CrossShardOutcomeBoard>,
     sealer: Sealer,
     checkpoint_writer: CheckpointWriter,
     /// The disk space handle that its workers wait on. Closed when the state machine is dropped.
@@ -139,7 +139,7 @@ impl ShardMachine {
     /// Releases the memory that compressing the other shard's customers has freed, if the shard was split.
     fn release_unserved_memory(&self) {
         if self.books.slot_ownership().is_some() {
-            free_memory::release(&self.executor);
+            free_memory::release_free_memory(&self.executor);
         }
     }
 
@@ -150,8 +150,8 @@ impl ShardMachine {
         (shard_folder, journal): (ShardDir, Arc<Journal>),
         disk_space: &DiskSpace,
     ) -> io::Result<Self> {
-        let mut store = shard_folder.store()?;
-        let books = read_books(number, behaviour_max, &store, &journal)?;
+        let mut store = shard_folder.open_checkpoint_store()?;
+        let books = restore_ledger(number, behaviour_max, &store, &journal)?;
         let meta = read_meta(store.header())?;
         let current_checkpoint = store.current();
         let (latest_log_time, followed, copied_at) = followed::read_times(&current_checkpoint)?;
@@ -197,7 +197,7 @@ impl ShardMachine {
             followed,
             copied_at,
         };
-        machine.publish();
+        machine.publish_expiry_and_transfers();
         Ok(machine)
     }
 
@@ -243,7 +243,7 @@ impl ShardMachine {
     }
 
     /// Returns the board on which pending cross-shard steps and their outcomes are published.
-    pub fn board(&self) -> Arc<OutcomeBoard> {
+    pub fn shared_outcome_board(&self) -> Arc<CrossShardOutcomeBoard> {
         self.board.clone()
     }
 
@@ -264,7 +264,7 @@ impl ShardMachine {
         result
     }
 
-    fn publish(&self) {
+    fn publish_expiry_and_transfers(&self) {
         // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.next_expiry.store(next.unwrap_or(u64::MAX), Ordering::Relaxed);
@@ -274,7 +274,9 @@ impl ShardMachine {
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
         let body = self.aligned.align(&command.body);
         let response = self.books.apply(timestamp, command.kind, body)?;
-        if [split_command::kind::TAKE_OVER, split_command::kind::RESUME].contains(&command.kind) {
+        if [split_command::kind::SPLIT_TAKE_OVER_KIND, split_command::kind::SPLIT_RESUME_KIND]
+            .contains(&command.kind)
+        {
             self.release_unserved_memory();
         }
         for chunk in self.books.shard_mut().take_full_chunks() {
@@ -328,7 +330,7 @@ impl ShardMachine {
             usize::try_from(command_index).ok().and_then(|command_index| commands.get(command_index))
         {
             let book = self.books.shard().book();
-            self.failures.fail(FailedCommand::new(entry, command_index, command, book, reason));
+            self.failures.record_failure(FailedCommand::new(entry, command_index, command, book, reason));
         }
         io::Error::other(format!("shard {}: log entry {entry} failed an assertion: {reason}", self.number))
     }
@@ -370,14 +372,14 @@ impl ShardMachine {
     }
 
     /// Returns the ledger's cross-shard balances.
-    pub(crate) fn cut(&mut self) -> PictureCut {
+    pub(crate) fn cross_shard_cut(&mut self) -> PictureCut {
         self.clearing.update(&self.books);
         self.clearing.cut(&self.books)
     }
 
     /// Requests a checkpoint for a backup that covers the log up to `from`: the current one if it does,
     /// otherwise the next.
-    pub(crate) fn request_checkpoint(&mut self, from: u64) -> io::Result<watch::Receiver<Stage>> {
+    pub(crate) fn request_checkpoint(&mut self, from: u64) -> io::Result<watch::Receiver<CheckpointStage>> {
         let (mut backup_request, stage) = CheckpointRequest::new(from);
         if self.current_checkpoint.number() > 0 {
             backup_request.on_checkpoint_started(self.meta.position);
@@ -411,7 +413,7 @@ impl Drop for ShardMachine {
 }
 
 /// Restores the ledger from a checkpoint.
-pub(crate) fn read_books(
+pub(crate) fn restore_ledger(
     number: u32,
     behaviour_max: u16,
     store: &PageStore,
@@ -421,14 +423,14 @@ pub(crate) fn read_books(
     let (mut ownership_pages, mut grants, mut initiators): (OwnershipPages, OwnershipPages, OwnershipPages) =
         Default::default();
     let mut pace = ClockSlew::default();
-    let mut forwarding_records = IdRecords::default();
+    let mut forwarding_records = ForwardingRecords::default();
     let (mut record_pages, mut quotas) = (RecordPages::default(), OwnershipPages::default());
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
-        table::TABLE => cross_shard_table.restore(bytes),
-        customer_records::TABLE => record_pages.push_page(bytes),
-        slot_ownership::TABLE => ownership_pages.push_page(bytes),
-        id_records::TABLE => forwarding_records.restore(bytes),
-        lending_quotas::TABLE => quotas.push_page(bytes),
+        table::CROSS_SHARD_TABLE_ID => cross_shard_table.restore(bytes),
+        customer_records::CUSTOMER_RECORDS_TABLE_ID => record_pages.push_page(bytes),
+        slot_ownership::SLOT_OWNERSHIP_TABLE_ID => ownership_pages.push_page(bytes),
+        id_records::FORWARDING_RECORDS_TABLE_ID => forwarding_records.restore(bytes),
+        lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
         TIME_TABLE => {
@@ -549,7 +551,7 @@ impl StateMachine for ShardMachine {
             Ok(applied) => applied?,
             Err(panic) => return Err(self.fail(position.index, &commands, command_index, &*panic)),
         };
-        self.publish();
+        self.publish_expiry_and_transfers();
         self.board.deliver(self.books.take_settled());
         Ok(MachineResponse(packed.freeze()))
     }
@@ -575,10 +577,10 @@ impl StateMachine for ShardMachine {
             (0..).zip(pages).map(move |(page, bytes)| (PageId { table, page }, bytes))
         };
         let mut extra_pages: Vec<_> =
-            paged(table::TABLE, self.books.cross_shard_transfers().pages()).collect();
+            paged(table::CROSS_SHARD_TABLE_ID, self.books.cross_shard_transfers().pages()).collect();
         let slot_ownership =
             self.books.slot_ownership().map(slot_ownership::SlotOwnership::pages).unwrap_or_default();
-        extra_pages.extend(paged(slot_ownership::TABLE, slot_ownership));
+        extra_pages.extend(paged(slot_ownership::SLOT_OWNERSHIP_TABLE_ID, slot_ownership));
         if !self.books.grants().is_empty() {
             let grants = serde_json::to_vec(self.books.grants()).map_err(io::Error::other)?;
             extra_pages.extend(paged(GRANTS_TABLE, slot_ownership::to_pages(&grants)));
@@ -590,15 +592,15 @@ impl StateMachine for ShardMachine {
         }
         if self.books.behaviour() > INITIAL_BEHAVIOUR {
             let mut page = vec![0; PAGE_BYTES];
-            page[..8].copy_from_slice(&self.books.pace().proposed.to_le_bytes());
+            page[..8].copy_from_slice(&self.books.clock_slew().proposed.to_le_bytes());
             page[8..16].copy_from_slice(&self.latest_log_time.to_le_bytes());
-            followed::set_followed(&mut page, self.followed);
+            followed::set_last_followed_index(&mut page, self.followed);
             followed::set_copied_at(&mut page, self.copied_at);
             extra_pages.push((TIME_PAGE, page));
         }
         let quotas = slot_ownership::to_pages(&self.books.lending_quotas().bytes());
-        extra_pages.extend(paged(lending_quotas::TABLE, quotas));
-        self.cuts[1] = Arc::new(self.cut());
+        extra_pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
+        self.cuts[1] = Arc::new(self.cross_shard_cut());
         let mut header = frozen.as_bytes().to_vec();
         write_meta(&mut header, &meta);
         if let Some(backup_request) = &mut self.backup_request {
@@ -642,11 +644,11 @@ impl StateMachine for ShardMachine {
     }
 
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()> {
-        let is_full = |error: &io::Error| install::is_full(error.kind());
+        let is_full = |error: &io::Error| install::is_disk_full(error.kind());
         let journal = self.books.shard().journal().clone();
         let unpacked = self.disk_space.retry_while_full(is_full, || {
-            let next = self.shard_folder.successor()?;
-            install::unpack(&*state_snapshot.content, &next, &journal, None).map(|()| next)
+            let next = self.shard_folder.next_checkpoint_dir()?;
+            install::unpack_snapshot(&*state_snapshot.content, &next, &journal, None).map(|()| next)
         });
         let next = unpacked.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))?;
         next.activate(&self.shard_folder)?;
@@ -661,7 +663,7 @@ impl StateMachine for ShardMachine {
         *self = opened.with_failures(failures);
         (self.next_expiry, self.board) = (expiry, board);
         self.release_unserved_memory();
-        self.publish();
+        self.publish_expiry_and_transfers();
         if self.meta != state_snapshot.meta {
             return Err(io::Error::other(
                 "the installed snapshot's log position differs from the announced one",

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 const CAUGHT_UP_LAG_MAX: u64 = 64;
 
 /// Handles a membership request on a group's leader.
-pub(crate) async fn serve<M: StateMachine>(
+pub(crate) async fn serve_membership_request<M: StateMachine>(
     group: &ReplicationGroup<M>,
     request: MembershipRequest,
 ) -> Result<Bytes, ServeError> {

@@ -30,9 +30,9 @@ pub(crate) enum IdKind {
 
 /// The number of the customer that an object belongs to: the borrower, the debtor or the applicant.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(crate) struct Owner(pub(crate) u64);
+pub(crate) struct OwningCustomer(pub(crate) u64);
 
-impl Owner {
+impl OwningCustomer {
     /// The owner of objects without a customer account, which are on the first shard.
     pub(crate) const BANK: Self = Self(0);
 
@@ -59,7 +59,7 @@ impl Owner {
 /// Returns an id's home slot, which is that of an account with the same id. If such an account has no slot, the
 /// lower half of the id determines it. This function must never change.
 pub(crate) fn home_slot(id: u128) -> Slot {
-    let slot_of = |id| Owner::of(AccountId::new(id)).slot();
+    let slot_of = |id| OwningCustomer::of(AccountId::new(id)).slot();
     slot_of(id)
         .or_else(|| slot_of((id & u128::from(u64::MAX)).max(1)))
         .expect("a short nonzero id has a slot")
@@ -70,7 +70,7 @@ pub(crate) fn home_slot(id: u128) -> Slot {
 pub(crate) struct OwnedId {
     pub(crate) kind: IdKind,
     pub(crate) id: u128,
-    pub(crate) owner: Owner,
+    pub(crate) owner: OwningCustomer,
 }
 
 impl IdKind {
@@ -135,7 +135,7 @@ pub(crate) fn recorded_decision(order: &AgreementOrder) -> Option<u128> {
 /// Returns the loan that an event may create.
 pub(crate) fn created_by_loan_event(order: &LoanOrder) -> Option<OwnedId> {
     let id = opened_loan(order)?;
-    Some(OwnedId { kind: IdKind::Loan, id, owner: Owner::of(order.act.account()?) })
+    Some(OwnedId { kind: IdKind::Loan, id, owner: OwningCustomer::of(order.act.account()?) })
 }
 
 /// Returns the receivable, takings loan or decision that an operation may create.
@@ -144,18 +144,21 @@ pub(crate) fn created_by_agreement(order: &AgreementOrder) -> Option<OwnedId> {
     let loan =
         order.act.microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));
     let (kind, id) = receivable.or(loan).or(recorded_decision(order).map(|id| (IdKind::Decision, id)))?;
-    Some(OwnedId { kind, id, owner: Owner::of(order.account_id) })
+    Some(OwnedId { kind, id, owner: OwningCustomer::of(order.account_id) })
 }
 
 /// Returns the decision and the loan that a decided loan may create.
 pub(crate) fn created_by_decided_loan(loan: &DecidedLoan) -> Vec<OwnedId> {
-    let decision =
-        OwnedId { kind: IdKind::Decision, id: loan.decision.id, owner: Owner::of(loan.account_id()) };
+    let decision = OwnedId {
+        kind: IdKind::Decision,
+        id: loan.decision.id,
+        owner: OwningCustomer::of(loan.account_id()),
+    };
     created_by_loan_event(&loan.order).into_iter().chain([decision]).collect()
 }
 
 /// Returns the objects that a command may create.
-pub(crate) fn created_by(command_kind: u16, body: &[u8]) -> Vec<OwnedId> {
+pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<OwnedId> {
     match command_kind {
         kind::LOANS => match LoanCommand::decode(body) {
             Ok(LoanCommand::Orders(orders)) => orders.iter().filter_map(created_by_loan_event).collect(),
@@ -188,7 +191,7 @@ impl Drop for UnrecordedCommand {
 }
 
 /// A guard that keeps ids announced until it is dropped.
-pub(crate) struct Announcement {
+pub(crate) struct IdAnnouncementGuard {
     announced: AnnouncedIds,
     ids: Vec<OwnedId>,
     _unrecorded: Option<UnrecordedCommand>,
@@ -199,12 +202,16 @@ impl AnnouncedIds {
         self.ids.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn announce(&self, ids: &[OwnedId], unrecorded: Option<UnrecordedCommand>) -> Announcement {
+    pub(crate) fn announce(
+        &self,
+        ids: &[OwnedId],
+        unrecorded: Option<UnrecordedCommand>,
+    ) -> IdAnnouncementGuard {
         let mut announced = self.lock_ids();
         for id in ids {
             *announced.entry(*id).or_default() += 1;
         }
-        Announcement { announced: self.clone(), ids: ids.to_vec(), _unrecorded: unrecorded }
+        IdAnnouncementGuard { announced: self.clone(), ids: ids.to_vec(), _unrecorded: unrecorded }
     }
 
     /// Returns whether any of the ids is announced, for any owner.
@@ -232,10 +239,10 @@ impl AnnouncedIds {
 }
 
 fn all_owners(kind: IdKind, id: u128) -> RangeInclusive<OwnedId> {
-    OwnedId { kind, id, owner: Owner(0) }..=OwnedId { kind, id, owner: Owner(u64::MAX) }
+    OwnedId { kind, id, owner: OwningCustomer(0) }..=OwnedId { kind, id, owner: OwningCustomer(u64::MAX) }
 }
 
-impl Drop for Announcement {
+impl Drop for IdAnnouncementGuard {
     fn drop(&mut self) {
         let mut announced = self.announced.lock_ids();
         for id in &self.ids {

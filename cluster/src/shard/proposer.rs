@@ -11,23 +11,23 @@ mod check;
 mod queue;
 
 use crate::clock::ProposalClock;
-use crate::entry_batch::{self, BODY_BYTES_MAX, PackedCommand, Packer};
-use crate::environment::Environment;
+use crate::entry_batch::{self, BODY_BYTES_MAX, EntryBatchPacker, PackedCommand};
+use crate::environment::NodeEnvironment;
 use crate::error::ServeError;
 use crate::shard::audit_cache::AuditCache;
 use crate::shard::books::{WRONG_SHARD, parse_rejection};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
-use crate::shard::cross_shard_transfer::outcome_board::OutcomeBoard;
+use crate::shard::cross_shard_transfer::outcome_board::CrossShardOutcomeBoard;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::id_entries;
 use crate::shard::kind;
-use crate::shard::new_ids::{AnnouncedIds, Announcement};
+use crate::shard::new_ids::{AnnouncedIds, IdAnnouncementGuard};
 use crate::shard::skipped::ShardFailures;
 use crate::shard::snapshot::SnapshotLeader;
 use crate::shard::tally::ClearingTally;
 use crate::shard::{ShardMachine, shard_dir};
 use bytes::Bytes;
-use check::check;
+use check::check_command_decodes;
 use fen_api::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 use fen_lookup::Lookup;
 use fen_net::NodeId;
@@ -51,7 +51,7 @@ const PENDING_STEP_KIB_MAX: usize = 32 << 10;
 const ENTRY_BATCHES_MAX: usize = 4;
 /// Batches below this size wait for the small entry batch that is in flight. An entry batch has a fixed cost,
 /// so a few full ones are cheaper than many small ones. They wait for at most one commit.
-const SMALL_BYTES: usize = 64 << 10;
+const SMALL_BATCH_BYTES: usize = 64 << 10;
 /// Maximum delay before a leader notices an expiry.
 const PULSE_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Maximum sleep between expiry checks. Reservations last at least a second, so every expiry is known this
@@ -67,7 +67,7 @@ struct QueuedCommand {
     command: PackedCommand,
     /// The calling principal, recorded in history.
     principal: Option<LoggedIdentity>,
-    waiter: Waiter,
+    waiter: ResponseWaiter,
     queued_at: Instant,
 }
 
@@ -80,13 +80,13 @@ impl QueuedCommand {
 }
 
 /// The caller waiting for a response, and the resources that its command holds until then.
-struct Waiter {
+struct ResponseWaiter {
     reply: oneshot::Sender<Result<Bytes, ServeError>>,
     _memory_permit: Option<OwnedSemaphorePermit>,
     /// Ensures that no cross-shard step is applied while a backup's snapshot is being taken.
     _step_guard: Option<OwnedRwLockReadGuard<()>>,
     /// Keeps these ids reserved against other shards, even if the caller has gone.
-    _new_ids: Option<Announcement>,
+    _new_ids: Option<IdAnnouncementGuard>,
 }
 
 /// Batches and proposes a shard's commands; see the module documentation. Cheap to clone.
@@ -99,7 +99,7 @@ pub struct Proposer {
     step_queue: mpsc::Sender<QueuedCommand>,
     step_memory_budget: Arc<Semaphore>,
     next_expiry: Arc<AtomicU64>,
-    outcomes: Arc<OutcomeBoard>,
+    outcomes: Arc<CrossShardOutcomeBoard>,
     clock: Arc<dyn ProposalClock>,
     executor: Executor,
     lookup: Option<Arc<Lookup>>,
@@ -123,8 +123,8 @@ impl Proposer {
     pub fn start(
         group: ReplicationGroup<ShardMachine>,
         next_expiry: Arc<AtomicU64>,
-        outcomes: Arc<OutcomeBoard>,
-        (node, Environment { clock, executor, indexes: data_dir, .. }): (NodeId, Environment),
+        outcomes: Arc<CrossShardOutcomeBoard>,
+        (node, NodeEnvironment { clock, executor, indexes: data_dir, .. }): (NodeId, NodeEnvironment),
         (disk, lookup): (DiskSpace, Option<Arc<Lookup>>),
     ) -> Self {
         let (queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
@@ -156,7 +156,7 @@ impl Proposer {
             repair_signal: Arc::default(),
             failures: ShardFailures::default(),
         };
-        tokio::spawn(pulse(
+        tokio::spawn(advance_clock_when_idle(
             proposer.queue.downgrade(),
             proposer.group.clone(),
             proposer.next_expiry.clone(),
@@ -191,13 +191,13 @@ impl Proposer {
     }
 
     /// Returns the outcomes of cross-shard transfers that the state machine reports.
-    pub(crate) fn outcomes(&self) -> &OutcomeBoard {
+    pub(crate) fn outcomes(&self) -> &CrossShardOutcomeBoard {
         &self.outcomes
     }
 
     /// Returns the number of cross-shard transfers that started here and have not finished.
     pub fn open_cross_shard_transfers(&self) -> usize {
-        self.outcomes.open()
+        self.outcomes.open_transfer_count()
     }
 
     /// Returns the memory used by pending commands, in KiB.
@@ -243,9 +243,9 @@ impl Proposer {
     pub(crate) async fn submit_announced(
         &self,
         command: PackedCommand,
-        new_ids: Option<Announcement>,
+        new_ids: Option<IdAnnouncementGuard>,
     ) -> Result<Bytes, ServeError> {
-        check(&command)?;
+        check_command_decodes(&command)?;
         if let Some(reason) = self.failures.rejection_reason(&command) {
             return Err(ServeError::Rejected(reason));
         }
@@ -272,10 +272,10 @@ impl Proposer {
         // A backup that has an object must also have its forwarding record, and one with a grant its freezes.
         let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
             || id_entries::is_record_command(command.kind)
-            || command.kind == crate::shard::lending_quotas::KIND;
+            || command.kind == crate::shard::lending_quotas::QUOTA_COMMAND_KIND;
         let step = if is_cross_shard_step { Some(self.snapshot_leader.admit_step()?) } else { None };
         let (response, receiver) = oneshot::channel();
-        let waiter = Waiter {
+        let waiter = ResponseWaiter {
             reply: response,
             _memory_permit: Some(memory_budget),
             _step_guard: step,
@@ -312,12 +312,12 @@ impl Proposer {
     }
 
     /// Returns the running totals of cross-shard transfers on this replica.
-    pub(crate) fn tally(&self) -> &ClearingTally {
+    pub(crate) fn clearing_tally(&self) -> &ClearingTally {
         &self.tally
     }
 
     /// Returns the ids that this node is about to use on the shard.
-    pub(crate) fn announced(&self) -> &AnnouncedIds {
+    pub(crate) fn announced_ids(&self) -> &AnnouncedIds {
         &self.announced
     }
 
@@ -437,9 +437,9 @@ async fn run_batcher(
 
 /// An entry batch under construction.
 struct BatchBuilder {
-    packer: Packer,
+    packer: EntryBatchPacker,
     /// One slot per command. Caller markers have no waiter.
-    waiters: Vec<Option<Waiter>>,
+    waiters: Vec<Option<ResponseWaiter>>,
     clients: usize,
     bytes: usize,
     /// The caller of the last command.
@@ -448,7 +448,7 @@ struct BatchBuilder {
 
 impl BatchBuilder {
     fn with(first: QueuedCommand) -> Self {
-        let (packer, waiters) = (Packer::default(), Vec::new());
+        let (packer, waiters) = (EntryBatchPacker::default(), Vec::new());
         let mut builder = Self { packer, waiters, clients: 0, bytes: 0, principal: None };
         builder.add(first);
         builder
@@ -469,7 +469,7 @@ impl BatchBuilder {
     fn set_caller(&mut self, principal: Option<LoggedIdentity>) {
         if principal != self.principal {
             let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
-            self.packer.add(&PackedCommand { kind: steps::kind::CALLER, body });
+            self.packer.add(&PackedCommand { kind: steps::kind::SET_CALLER, body });
             self.waiters.push(None);
             self.principal = principal;
         }
@@ -483,13 +483,13 @@ impl BatchBuilder {
     }
 
     /// Returns the entry's bytes and the waiters for its responses.
-    fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<Waiter>>) {
+    fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<ResponseWaiter>>) {
         self.set_caller(None);
         (self.packer.finish_at(log_time), self.waiters)
     }
 
     fn is_small(&self) -> bool {
-        self.bytes < SMALL_BYTES
+        self.bytes < SMALL_BATCH_BYTES
     }
 
     /// Drains the queue into the batch, and returns the first command that does not fit.
@@ -525,7 +525,10 @@ impl BatchBuilder {
     }
 }
 
-fn send_responses(result: Result<fen_raft::MachineResponse, ServeError>, waiters: Vec<Option<Waiter>>) {
+fn send_responses(
+    result: Result<fen_raft::MachineResponse, ServeError>,
+    waiters: Vec<Option<ResponseWaiter>>,
+) {
     let split = result.and_then(|response| {
         entry_batch::split_responses(response.0)
             .filter(|responses| responses.len() == waiters.len())
@@ -547,7 +550,7 @@ fn send_responses(result: Result<fen_raft::MachineResponse, ServeError>, waiters
 }
 
 /// Advances the book's clock when no other commands do.
-async fn pulse(
+async fn advance_clock_when_idle(
     queue: mpsc::WeakSender<QueuedCommand>,
     group: ReplicationGroup<ShardMachine>,
     next_expiry: Arc<AtomicU64>,
@@ -579,7 +582,7 @@ async fn pulse(
                     command,
                     principal: None,
                     queued_at: Instant::now(),
-                    waiter: Waiter {
+                    waiter: ResponseWaiter {
                         reply: response,
                         _memory_permit: None,
                         _step_guard: None,

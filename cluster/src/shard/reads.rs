@@ -44,10 +44,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
 /// Maximum number of ids per lookup.
-const IDS_MAX: usize = EVENTS_MAX;
+const IDS_PER_LOOKUP_MAX: usize = EVENTS_MAX;
 
 /// Maximum number of receivable payments returned at once.
-const PAYMENTS_MAX: usize = 1_024;
+const RECEIVABLE_PAYMENTS_MAX: usize = 1_024;
 
 /// The replica that serves a read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -74,7 +74,7 @@ impl Proposer {
         match request {
             PeerRequest::Submit(command) => self.submit(command).await,
             PeerRequest::CrossShard(batch) => submit::submit_cross_shard(self, self.outcomes(), batch).await,
-            PeerRequest::Follow(entries) => self.follow(entries).await,
+            PeerRequest::Follow(entries) => self.propose_followed_entries(entries).await,
             PeerRequest::ReadIndex => {
                 let index = self.group().read_index().await?;
                 Ok(Bytes::copy_from_slice(&index.to_le_bytes()))
@@ -97,7 +97,7 @@ impl Proposer {
             )),
             PeerRequest::HostsShard => Ok(Bytes::new()),
             PeerRequest::Membership(membership_request) => {
-                membership::serve(self.group(), membership_request).await
+                membership::serve_membership_request(self.group(), membership_request).await
             }
             PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
             PeerRequest::Read(read) => {
@@ -135,9 +135,9 @@ impl ShardReader<'_> {
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
             ShardQuery::UnrecordedIds(page) => self.unrecorded_ids(page).boxed(),
             ShardQuery::LoansOf(ids) => self.loans_of(ids).boxed(),
-            ShardQuery::Verdicts(ids) => self.verdicts(ids).boxed(),
+            ShardQuery::Verdicts(ids) => self.leg_decisions(ids).boxed(),
             ShardQuery::Moved(query) => self.moved(query).boxed(),
-            ShardQuery::Totals => self.read_encoded(|machine| totals(machine.books())).boxed(),
+            ShardQuery::Totals => self.read_encoded(|machine| trial_balance(machine.books())).boxed(),
             ShardQuery::Audit => self.audit(None).boxed(),
             ShardQuery::AuditBehind(index) => self.audit(Some(index)).boxed(),
             ShardQuery::AuditHistory => self.audit_history().boxed(),
@@ -151,9 +151,9 @@ impl ShardReader<'_> {
             ShardQuery::AskedBy(ids) => self.submitted_by(ids).boxed(),
             ShardQuery::OpenedBy(ids) => self.opened_by(ids).boxed(),
             ShardQuery::AllowedToday(person) => self.allowed_today(person).boxed(),
-            ShardQuery::Details(orders) => self.details(orders).boxed(),
+            ShardQuery::Details(orders) => self.loan_order_details(orders).boxed(),
             ShardQuery::Reservations(ids) => self.reservations(ids).boxed(),
-            ShardQuery::Authorisation(preview) => self.authorisation(preview).boxed(),
+            ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
             ShardQuery::GeneralLedger(request) => self.general_ledger(request).boxed(),
             ShardQuery::AccountsAtCut(request) => self.at_cut(request, CutContent::Accounts).boxed(),
             ShardQuery::GeneralLedgerAtCut(request) => self.at_cut(request, CutContent::Lines).boxed(),
@@ -167,9 +167,9 @@ impl ShardReader<'_> {
             ShardQuery::SearchAccounts(search) => self.search_accounts(search).boxed(),
             ShardQuery::Turnover(request) => self.turnover(request).boxed(),
             ShardQuery::Export(request) => self.export(request).boxed(),
-            ShardQuery::Head(request) => self.head(request).boxed(),
-            ShardQuery::Inclusion(request) => self.inclusion(request).boxed(),
-            ShardQuery::Consistency(request) => self.consistency(request).boxed(),
+            ShardQuery::Head(request) => self.read_history_head(request).boxed(),
+            ShardQuery::Inclusion(request) => self.inclusion_proof(request).boxed(),
+            ShardQuery::Consistency(request) => self.consistency_proof(request).boxed(),
             ShardQuery::Archive(request) => self.archive(request.before, None).boxed(),
             ShardQuery::ArchiveTo(request) => self.archive(request.before, Some(request.to)).boxed(),
             ShardQuery::StateSnapshotPiece(request) => self.state_snapshot_chunk(request).boxed(),
@@ -188,8 +188,8 @@ impl ShardReader<'_> {
 
     async fn receivable_payments(&self) -> Result<Bytes, ServeError> {
         let payments = |book: &Book| {
-            let mut payments = book.remainder_payments(PAYMENTS_MAX);
-            payments.extend(book.receivable_payments(PAYMENTS_MAX));
+            let mut payments = book.remainder_payments(RECEIVABLE_PAYMENTS_MAX);
+            payments.extend(book.receivable_payments(RECEIVABLE_PAYMENTS_MAX));
             payments
         };
         self.read_encoded(move |shard| transfer_list(&payments(shard.shard().book()))).await
@@ -202,16 +202,16 @@ impl ShardReader<'_> {
             person
                 .json
                 .parse::<Principal>()
-                .map_or_else(|_| Vec::new(), |person| grants.allowed(&person, day).to_vec())
+                .map_or_else(|_| Vec::new(), |person| grants.cluster_daily_totals(&person, day).to_vec())
         });
         encode_json(&sums.await?)
     }
 
-    async fn details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
+    async fn loan_order_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
             return Err(ServeError::Rejected("the command does not contain loan events".to_owned()));
         };
-        encode_json(&self.read_state(move |shard| shard.books().details(&orders)).await?)
+        encode_json(&self.read_state(move |shard| shard.books().loan_order_details(&orders)).await?)
     }
 
     async fn reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
@@ -219,7 +219,7 @@ impl ShardReader<'_> {
         encode_json(&self.read_state(move |shard| shard.books().reservations(&ids)).await?)
     }
 
-    async fn authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
+    async fn preview_authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
         response.map_err(|error| ServeError::Rejected(error.to_string()))
     }
@@ -251,7 +251,7 @@ impl ShardReader<'_> {
         })
     }
 
-    async fn verdicts(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn leg_decisions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
         let verdicts = self.read_state(move |machine| {
             let verdict = |id: &TransferId| {
@@ -475,7 +475,7 @@ impl ShardReader<'_> {
         let ids = decode_ids(&ids)?;
         // Check announcements first: an id that is no longer announced is either in the ledger or never will
         // be.
-        let is_announced = self.proposer.announced().contains_any(id_kind, &ids);
+        let is_announced = self.proposer.announced_ids().contains_any(id_kind, &ids);
         let is_taken = self
             .read_state(move |machine| ids.iter().any(|id| id_kind.exists_in(machine.shard().book(), *id)));
         let state = match (is_taken.await?, is_announced) {
@@ -525,7 +525,7 @@ fn transfer_list(transfers: &[Transfer]) -> wire::Transfers {
 }
 
 /// Sums all accounts of the shard, per ledger.
-fn totals(books: &ShardLedger) -> wire::TrialBalance {
+fn trial_balance(books: &ShardLedger) -> wire::TrialBalance {
     wire::TrialBalance { ledgers: sum_by_ledger(books.accounts()) }
 }
 
@@ -534,9 +534,9 @@ fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire
 }
 
 fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {
-    if ids.ids.len() > IDS_MAX {
+    if ids.ids.len() > IDS_PER_LOOKUP_MAX {
         return Err(ServeError::Rejected(format!(
-            "{} ids exceed the maximum of {IDS_MAX} per call",
+            "{} ids exceed the maximum of {IDS_PER_LOOKUP_MAX} per call",
             ids.ids.len()
         )));
     }

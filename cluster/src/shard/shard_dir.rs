@@ -66,7 +66,7 @@ impl ShardDir {
     }
 
     /// Returns an empty checkpoint directory next to the active one. The journal is shared.
-    pub fn successor(&self) -> io::Result<Self> {
+    pub fn next_checkpoint_dir(&self) -> io::Result<Self> {
         let next = Self { number: self.number + 1, ..self.clone() };
         // An earlier attempt may have been interrupted.
         next.clear()?;
@@ -93,7 +93,7 @@ impl ShardDir {
     }
 
     /// Opens the checkpoint store.
-    pub fn store(&self) -> io::Result<PageStore> {
+    pub fn open_checkpoint_store(&self) -> io::Result<PageStore> {
         let dir = self.checkpoint_dir();
         self.disk.create_dir(&dir)?;
         PageStore::open(self.disk.clone(), &dir).map_err(|error| {

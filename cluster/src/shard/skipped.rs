@@ -105,7 +105,7 @@ impl FailedCommand {
 fn op_name(packed: &PackedCommand) -> &'static str {
     match packed.kind {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => "create_accounts",
-        kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | steps::kind::OUT => {
+        kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | steps::kind::RESERVE_ON_SOURCE => {
             "create_transfers"
         }
         kind::SET_LIMITS => "set_limits",
@@ -152,7 +152,7 @@ impl ShardFailures {
     }
 
     /// Records that the replica has stopped at a command.
-    pub(crate) fn fail(&self, failed: FailedCommand) {
+    pub(crate) fn record_failure(&self, failed: FailedCommand) {
         tracing::error!(
             entry = failed.entry,
             op = failed.op,
@@ -164,7 +164,7 @@ impl ShardFailures {
     }
 
     /// Returns the command at which the replica has stopped.
-    pub fn failed(&self) -> Option<FailedCommand> {
+    pub fn failed_command(&self) -> Option<FailedCommand> {
         self.state().failed.clone()
     }
 
@@ -179,7 +179,7 @@ impl ShardFailures {
 
     /// Returns whether the replica has stopped at a failure that a quorum has not confirmed.
     pub(crate) fn stays_stopped(&self) -> bool {
-        self.failed().is_some() && !self.can_restart()
+        self.failed_command().is_some() && !self.can_restart()
     }
 
     /// Clears the failure when the replica restarts.
@@ -238,8 +238,10 @@ impl FailureRegistry {
     /// Returns the shards whose local replicas have stopped, with the failing commands.
     pub(crate) fn failed(&self) -> Vec<(u32, FailedCommand)> {
         let shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut failed: Vec<_> =
-            shards.iter().filter_map(|(shard, failures)| Some((*shard, failures.failed()?))).collect();
+        let mut failed: Vec<_> = shards
+            .iter()
+            .filter_map(|(shard, failures)| Some((*shard, failures.failed_command()?)))
+            .collect();
         failed.sort_by_key(|(shard, _)| *shard);
         failed
     }

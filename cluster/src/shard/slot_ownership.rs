@@ -21,11 +21,11 @@ use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, IntoBytes};
 
 /// The table number of the ownership pages in a checkpoint.
-pub const TABLE: u16 = 257;
+pub const SLOT_OWNERSHIP_TABLE_ID: u16 = 257;
 
 /// Customers who are about to move to another shard.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Leaving {
+pub(crate) struct DepartingCustomers {
     /// The destination shard.
     pub(crate) to: u32,
     #[serde(with = "hex_slots")]
@@ -36,7 +36,7 @@ pub(crate) struct Leaving {
 
 /// The point at which a shard's own history begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct ShardSplit {
+pub(crate) struct ShardHistoryStart {
     /// The number of the shard's first own record.
     pub(crate) records: u64,
     /// The number of accounts opened before the split.
@@ -47,7 +47,7 @@ pub(crate) struct ShardSplit {
     pub(crate) since: u64,
 }
 
-impl ShardSplit {
+impl ShardHistoryStart {
     /// Returns the position at which the shard's change feed starts.
     pub(crate) fn position(&self) -> FeedPosition {
         FeedPosition::after(self.records, self.accounts, Timestamp::new(self.last_stamp))
@@ -60,7 +60,7 @@ pub(crate) type ExcludedBalances = (u128, [u128; 4]);
 
 /// The scope of what the shard reports from a given timestamp.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Epoch {
+pub(crate) struct ReportingEpoch {
     pub(crate) since: u64,
     #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
@@ -76,12 +76,12 @@ pub struct SlotOwnership {
     /// The slots of its customers, including departing ones until another shard serves them.
     #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
-    pub(crate) leaving: Option<Leaving>,
+    pub(crate) leaving: Option<DepartingCustomers>,
     /// The start of its own history, if another shard reports the earlier history.
     #[serde(rename = "birth")]
-    pub(crate) shard_split: Option<ShardSplit>,
+    pub(crate) shard_split: Option<ShardHistoryStart>,
     /// The epochs, ordered by timestamp.
-    pub(crate) epochs: Vec<Epoch>,
+    pub(crate) epochs: Vec<ReportingEpoch>,
     /// The highest number of a shard involved in a completed split with this one. Late commands from that
     /// split have no effect.
     pub(crate) parted_from: u32,
@@ -144,7 +144,7 @@ impl SlotOwnership {
     }
 
     /// Returns whether this shard reports an account as of a timestamp.
-    pub(crate) fn reports(&self, account: AccountId, at: Timestamp) -> bool {
+    pub(crate) fn reports_account_at(&self, account: AccountId, at: Timestamp) -> bool {
         if self.shard_split.is_some_and(|shard_split| at.get() < shard_split.since) {
             return false;
         }
@@ -154,7 +154,7 @@ impl SlotOwnership {
         }
     }
 
-    fn epoch(&self, at: Timestamp) -> Option<&Epoch> {
+    fn epoch(&self, at: Timestamp) -> Option<&ReportingEpoch> {
         self.epochs.iter().rev().find(|epoch| epoch.since <= at.get())
     }
 

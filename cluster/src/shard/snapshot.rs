@@ -31,7 +31,9 @@ mod cut;
 pub(crate) mod install;
 mod leader;
 
-pub(crate) use contents::{Contents, HEAD_BYTES, PagePart, SegmentPart, contents_length_of, pack_page_id};
+pub(crate) use contents::{
+    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, contents_length_of, pack_page_id,
+};
 pub(crate) use cut::ClearingSlots;
 pub(crate) use leader::SnapshotLeader;
 
@@ -50,7 +52,7 @@ use tokio::sync::watch;
 pub(crate) const CHUNK_BYTES_MAX: usize = 2 << 20;
 
 /// The state machine's progress on a requested checkpoint.
-pub(crate) enum Stage {
+pub(crate) enum CheckpointStage {
     Requested,
     /// Started. Entries applied from now on are not included.
     Started,
@@ -62,12 +64,12 @@ pub(crate) enum Stage {
 pub(crate) struct CheckpointRequest {
     from: u64,
     position: Option<LogPosition>,
-    stage: watch::Sender<Stage>,
+    stage: watch::Sender<CheckpointStage>,
 }
 
 impl CheckpointRequest {
-    pub(crate) fn new(from: u64) -> (Self, watch::Receiver<Stage>) {
-        let (stage, receiver) = watch::channel(Stage::Requested);
+    pub(crate) fn new(from: u64) -> (Self, watch::Receiver<CheckpointStage>) {
+        let (stage, receiver) = watch::channel(CheckpointStage::Requested);
         (Self { from, position: None, stage }, receiver)
     }
 
@@ -75,7 +77,7 @@ impl CheckpointRequest {
     pub(crate) fn on_checkpoint_started(&mut self, position: Option<LogPosition>) {
         if self.position.is_none() && position.is_some_and(|position| position.index >= self.from) {
             self.position = position;
-            self.stage.send_replace(Stage::Started);
+            self.stage.send_replace(CheckpointStage::Started);
         }
     }
 
@@ -85,7 +87,7 @@ impl CheckpointRequest {
     }
 
     pub(crate) fn finish(self, snapshot: Snapshot, cut: Arc<wire::PictureCut>) {
-        self.stage.send_replace(Stage::Complete(Arc::new(snapshot), cut));
+        self.stage.send_replace(CheckpointStage::Complete(Arc::new(snapshot), cut));
     }
 }
 
@@ -101,13 +103,13 @@ pub(crate) struct Snapshot {
     segment_count: u32,
     disk: Arc<dyn Disk>,
     /// Built lazily, since most snapshots are never read.
-    listing: Mutex<Option<Arc<Listing>>>,
+    listing: Mutex<Option<Arc<CachedSnapshotContents>>>,
 }
 
 /// A snapshot's contents list, in encoded and decoded form.
-struct Listing {
+struct CachedSnapshotContents {
     bytes: Bytes,
-    contents: Contents,
+    contents: SnapshotContents,
 }
 
 impl Snapshot {
@@ -120,7 +122,7 @@ impl Snapshot {
         Self { generation, journal, segment_count, disk, listing: Mutex::default() }
     }
 
-    fn listing(&self) -> io::Result<Arc<Listing>> {
+    fn listing(&self) -> io::Result<Arc<CachedSnapshotContents>> {
         let mut listing = self.listing.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(listing) = &*listing {
             return Ok(listing.clone());
@@ -135,8 +137,8 @@ impl Snapshot {
         let pages =
             self.generation.pages().map(|(id, location)| PagePart { id, hash: location.hash }).collect();
         let header = Bytes::copy_from_slice(self.generation.header());
-        let contents = Contents { header, segments, pages };
-        Ok(listing.insert(Arc::new(Listing { bytes: contents.encode(), contents })).clone())
+        let contents = SnapshotContents { header, segments, pages };
+        Ok(listing.insert(Arc::new(CachedSnapshotContents { bytes: contents.encode(), contents })).clone())
     }
 
     fn read_page(&self, id: PageId, page: &mut [u8]) -> io::Result<()> {

@@ -5,7 +5,7 @@ use crate::access::{access_request, client, grant};
 use crate::test_cluster::{BANK, TestCluster, execute_status, pay, post};
 use fen_access::Role;
 use fen_access::access::{AccessCommand, Scope};
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::{Client, ClientError, wire};
 use fen_book::{AccountId, CreateTransferStatus as Status, Transfer};
 use fen_net::CertificateAuthority;
@@ -17,16 +17,20 @@ fn customers() -> [AccountId; 4] {
     [(1, 0), (1, 1), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index))
 }
 
-fn assert_waits<T: std::fmt::Debug>(result: &Result<T, ClientError>) {
+fn assert_awaits_approval<T: std::fmt::Debug>(result: &Result<T, ClientError>) {
     assert!(result.as_ref().is_err_and(|error| error.to_string().contains("fen approve")), "{result:?}");
 }
 
 async fn approve_last(approver: &Client) {
-    let Ok(AccessReply::Proposals(mut views)) = access_request(approver, Request::Proposals).await else {
+    let Ok(AccessReply::Proposals(mut views)) =
+        access_request(approver, AccessControlRequest::Proposals).await
+    else {
         panic!("no proposals")
     };
     let proposal = views.pop().unwrap().proposal;
-    access_request(approver, Request::Release { id: proposal.id, hash: proposal.hash() }).await.unwrap();
+    access_request(approver, AccessControlRequest::Release { id: proposal.id, hash: proposal.hash() })
+        .await
+        .unwrap();
 }
 
 async fn paid_by(client: &Client, account: AccountId) -> u128 {
@@ -37,7 +41,7 @@ async fn paid_by(client: &Client, account: AccountId) -> u128 {
 async fn rights_are_those_of_one_shard() {
     let ca = CertificateAuthority::create().unwrap();
     let cluster = TestCluster::bootstrap(2, Some(&ca)).await;
-    cluster.open(&[&[BANK][..], &customers()].concat()).await;
+    cluster.open_accounts(&[&[BANK][..], &customers()].concat()).await;
     for (id, account) in (1..).zip(customers()) {
         assert_eq!(post(&cluster.client, pay(id, BANK, account, 100_000)).await, Status::Created);
     }
@@ -60,7 +64,7 @@ async fn rights_are_those_of_one_shard() {
     ] {
         access_request(&sun, grant(name, role, scope)).await.unwrap();
     }
-    access_request(&sun, Request::Close).await.unwrap();
+    access_request(&sun, AccessControlRequest::Close).await.unwrap();
     while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
@@ -76,7 +80,7 @@ async fn waiting_request_executes_nothing(clerk: &Client, chief: &Client) {
     assert_eq!(post(chief, reserve(10, carl, dora, 5_000)).await, Status::Created);
     let named = Transfer { debit_account_id: carl, ..post_of(12, 10) };
     for large in [named, post_of(12, 10)] {
-        assert_waits(&clerk.create_transfers(&[pay(11, anna, bea, 1), large]).await);
+        assert_awaits_approval(&clerk.create_transfers(&[pay(11, anna, bea, 1), large]).await);
     }
     assert_eq!([paid_by(chief, anna).await, paid_by(chief, carl).await], [0, 0]);
     approve_last(chief).await;
@@ -95,7 +99,7 @@ async fn retries_keep_the_daily_limit(teller: &Client) {
     let payment = [pay(24, anna, carl, 200)];
     let copies = join_all((0..3).map(|_| teller.create_transfers(&payment))).await;
     assert!(copies.iter().any(Result::is_ok), "{copies:?}");
-    assert_waits(&teller.create_transfers(&[pay(25, anna, bea, 401)]).await);
+    assert_awaits_approval(&teller.create_transfers(&[pay(25, anna, bea, 401)]).await);
 }
 
 async fn relaxing_a_rule_needs_approval(lender: &Client, chief: &Client) {
@@ -113,7 +117,7 @@ async fn relaxing_a_rule_needs_approval(lender: &Client, chief: &Client) {
         // A lower total still allows more, because a new rule starts with nothing spent.
         current.replace(":100", ":41"),
     ] {
-        assert_waits(&lender.execute(&rule(&relaxed)).await);
+        assert_awaits_approval(&lender.execute(&rule(&relaxed)).await);
     }
     assert_eq!(execute_status(lender, &rule(&stricter)).await, "created");
     assert_eq!(post(chief, pay(31, dora, anna, 41)).await, Status::ExceedsTotalMax);
@@ -130,7 +134,7 @@ async fn reversing_held_funds_needs_approval(clerk: &Client, chief: &Client) {
     let id = fen_book::reversal::reversal_id(payment.id);
     let reversal = Transfer { id, user_data_128: payment.id.get(), ..pay(0, carl, anna, 500) };
     let before = [paid_by(chief, bea).await, paid_by(chief, carl).await];
-    assert_waits(&clerk.create_transfers(&[pay(41, bea, anna, 1), reversal]).await);
+    assert_awaits_approval(&clerk.create_transfers(&[pay(41, bea, anna, 1), reversal]).await);
     assert_eq!([paid_by(chief, bea).await, paid_by(chief, carl).await], before);
     approve_last(chief).await;
     assert_eq!([paid_by(chief, bea).await, paid_by(chief, carl).await], [before[0] + 1, before[1] + 500]);
@@ -140,7 +144,7 @@ async fn feed_ends_with_its_role(reader: &Client, maker: &Client, checker: &Clie
     let mut feed = reader.feed(wire::FeedRequest { follow: true, ..wire::FeedRequest::default() });
     feed.page().await.unwrap();
     let revocation = AccessCommand::Revoke { principal: "reader".parse().unwrap(), role: None };
-    access_request(maker, Request::Order(revocation)).await.unwrap_err();
+    access_request(maker, AccessControlRequest::Order(revocation)).await.unwrap_err();
     approve_last(checker).await;
     let end = async {
         loop {

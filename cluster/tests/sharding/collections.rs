@@ -1,14 +1,14 @@
 //! Work lists, collection cases and portfolio reports over loans on several shards.
 
-use super::twins::{Request, Twins, customer_on};
+use super::twins::{Request, SingleAndShardedClusters, customer_on};
 use serde_json::{Value, json};
 
-async fn run(twins: &mut Twins, line: Value) {
+async fn run(twins: &mut SingleAndShardedClusters, line: Value) {
     twins.expect(Request::Json(line.to_string()), &["created"]).await;
 }
 
 /// Returns the result of a query, which must be the same on one shard and on several.
-async fn query(twins: &Twins, line: Value) -> Value {
+async fn query(twins: &SingleAndShardedClusters, line: Value) -> Value {
     let line = line.to_string();
     let single = twins.single.client.execute(&line).await.unwrap();
     assert_eq!(twins.sharded.client.execute(&line).await.unwrap(), single, "{line}");
@@ -18,7 +18,7 @@ async fn query(twins: &Twins, line: Value) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_and_reports_are_merged() {
     let customers = [(1, 0), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on(shard, 3, index));
-    let mut twins = Twins::with_customers(3, &customers, 2_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(3, &customers, 2_000).await;
     let product =
         json!({"op": "put_product", "id": 1, "ledger": 156, "period": {"unit": "month", "every": 1}});
     run(&mut twins, product).await;

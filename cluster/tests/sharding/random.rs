@@ -4,16 +4,16 @@
 //! batch share no account, an account that gets closed has no cross-shard reservation, and a payment that both
 //! sides would reject may get either status.
 
-use super::twins::{Request, Twins, linked, post_of, reserve};
+use super::twins::{Request, SingleAndShardedClusters, linked, post_of, reserve};
 use crate::test_cluster::{BANK, customer, pay};
 use fen_book::{AccountId, Amount, Transfer, TransferFlags};
 
 const CUSTOMERS: u64 = 8;
 /// The customers up to this number are never closed. The others are, by a reservation for the bank.
-const NEVER_CLOSED: u64 = 6;
+const NEVER_CLOSED_CUSTOMER_MAX: u64 = 6;
 const STEPS: u32 = 120;
 
-struct Generator {
+struct RandomRequestGenerator {
     state: u64,
     last_id: u128,
     /// The reservations so far, and ids that posts refer to before they are reserved.
@@ -23,7 +23,7 @@ struct Generator {
     day: u64,
 }
 
-impl Generator {
+impl RandomRequestGenerator {
     fn below(&mut self, end: u64) -> u64 {
         self.state =
             self.state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
@@ -50,7 +50,7 @@ impl Generator {
     }
 
     /// Returns a post or void, sometimes of a reservation that does not exist yet.
-    fn resolution(&mut self) -> Transfer {
+    fn random_post_or_void(&mut self) -> Transfer {
         if self.reserved.is_empty() || self.below(4) == 0 {
             let pending = self.id();
             self.announced.push(pending);
@@ -73,8 +73,9 @@ impl Generator {
         match self.below(12) {
             0..=2 => {
                 let id = self.announced.pop().unwrap_or_else(|| self.id());
-                let mut open = customers.into_iter().filter(|one| *one <= customer(NEVER_CLOSED));
-                let reservation = if payer <= customer(NEVER_CLOSED) {
+                let mut open =
+                    customers.into_iter().filter(|one| *one <= customer(NEVER_CLOSED_CUSTOMER_MAX));
+                let reservation = if payer <= customer(NEVER_CLOSED_CUSTOMER_MAX) {
                     reserve(id, open.next().unwrap(), open.next().unwrap(), amount)
                 } else {
                     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
@@ -83,7 +84,7 @@ impl Generator {
                 self.reserved.push(reservation);
                 vec![reservation]
             }
-            3..=6 => vec![self.resolution()],
+            3..=6 => vec![self.random_post_or_void()],
             7 => {
                 vec![linked(pay(self.id(), BANK, payer, amount)), pay(self.id(), payer, BANK, self.amount())]
             }
@@ -129,10 +130,10 @@ fn is_either_side(single: &str, sharded: &str) -> bool {
 async fn run(seed: u64) {
     let shards = 2 + u32::try_from(seed % 3).unwrap();
     let customers: Vec<AccountId> = (1..=CUSTOMERS).map(customer).collect();
-    let mut twins = Twins::with_customers(shards, &customers, 1_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(shards, &customers, 1_000).await;
     twins.expect(Request::Json(r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned()), &["created"]).await;
     let (reserved, announced, sent) = Default::default();
-    let mut generator = Generator { state: seed, last_id: 0, reserved, announced, sent, day: 0 };
+    let mut generator = RandomRequestGenerator { state: seed, last_id: 0, reserved, announced, sent, day: 0 };
     for step in 0..STEPS {
         let request = generator.request();
         let single = twins.single.send(&request).await.unwrap();

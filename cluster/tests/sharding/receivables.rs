@@ -1,10 +1,10 @@
 //! Receivables whose holders are on other shards than the debtor.
 
-use super::twins::{Request, Twins, customer_on};
+use super::twins::{Request, SingleAndShardedClusters, customer_on};
 use crate::test_cluster::{BANK, pay};
 use fen_book::AccountId;
 
-async fn run(twins: &mut Twins, line: String) {
+async fn run(twins: &mut SingleAndShardedClusters, line: String) {
     twins.expect(Request::Json(line), &["created"]).await;
 }
 
@@ -12,13 +12,19 @@ fn day_end(through: &str) -> String {
     format!(r#"{{"op":"day_end","through":"{through}"}}"#)
 }
 
-fn confirm(id: u32, debtor: AccountId, supplier: AccountId, amount: u32, due_on: &str) -> String {
+fn confirm_receivable_request(
+    id: u32,
+    debtor: AccountId,
+    supplier: AccountId,
+    amount: u32,
+    due_on: &str,
+) -> String {
     format!(
         r#"{{"op":"confirm_receivable","id":{id},"debtor_account_id":"{debtor}","supplier_account_id":"{supplier}","amount":{amount},"due_on":"{due_on}"}}"#
     )
 }
 
-fn pass(id: u32, from: AccountId, to: AccountId) -> String {
+fn pass_receivable_request(id: u32, from: AccountId, to: AccountId) -> String {
     format!(
         r#"{{"op":"pass_receivable","id":{id},"receivable_id":1,"from_account_id":"{from}","to_account_id":"{to}","amount":1000}}"#
     )
@@ -29,16 +35,16 @@ async fn short_debtor_pays_holders_alike_on_every_shard() {
     let customers =
         [(1, 0), (1, 1), (2, 0), (3, 0), (3, 1)].map(|(shard, index)| customer_on(shard, 3, index));
     let [debtor, local, first, second, blocked] = customers;
-    let mut twins = Twins::with_customers(3, &customers, 2_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(3, &customers, 2_000).await;
     run(&mut twins, day_end("2026-04-30")).await;
-    run(&mut twins, confirm(1, debtor, first, 4_000, "2026-05-01")).await;
+    run(&mut twins, confirm_receivable_request(1, debtor, first, 4_000, "2026-05-01")).await;
     for (id, holder) in (10..).zip([local, second, blocked]) {
-        run(&mut twins, pass(id, first, holder)).await;
+        run(&mut twins, pass_receivable_request(id, first, holder)).await;
     }
     // The first claim takes all funds, so nothing is left for this one.
-    run(&mut twins, confirm(2, debtor, local, 900, "2026-05-01")).await;
+    run(&mut twins, confirm_receivable_request(2, debtor, local, 900, "2026-05-01")).await;
     run(&mut twins, format!(r#"{{"op":"set_customer","account_id":"{blocked}","state":"blocked"}}"#)).await;
-    twins.expect(Request::Json(pass(20, blocked, local)), &["customer_may_not_pay"]).await;
+    twins.expect(Request::Json(pass_receivable_request(20, blocked, local)), &["customer_may_not_pay"]).await;
     run(&mut twins, day_end("2026-05-03")).await;
     for account in twins.sharded.client.lookup_accounts(&customers[1..]).await.unwrap() {
         assert_eq!(account.unwrap().credits_posted.get(), 2_000 + 500);

@@ -1,6 +1,6 @@
 //! Posts and voids that name no account.
 
-use super::twins::{Request, Twins, customer_on, linked, post_of, reserve};
+use super::twins::{Request, SingleAndShardedClusters, customer_on, linked, post_of, reserve};
 use crate::test_cluster::{BANK, pay, post};
 use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
@@ -19,7 +19,7 @@ fn chain_post(id: u128, pending: u128) -> Request {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_post_stays_rejected_on_every_shard() {
     let [anna, bea, carl, dora] = customers();
-    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let transfer = |event| Request::Transfers(vec![event]);
     let (missing, failed) = ("pending_transfer_not_found", "id_already_failed");
     for (id, payer, payee) in [(10, anna, bea), (20, carl, dora), (30, dora, anna)] {
@@ -47,7 +47,7 @@ async fn rejected_post_stays_rejected_on_every_shard() {
 #[tokio::test(flavor = "multi_thread")]
 async fn closed_payer_cannot_post_a_cross_shard_reservation() {
     let [anna, bea, carl, _] = customers();
-    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
     let close = Transfer { flags, ..pay(11, anna, bea, 0) };
     let post = |id| Transfer { debit_account_id: anna, ..post_of(id, 10) };
@@ -67,7 +67,7 @@ async fn closed_payer_cannot_post_a_cross_shard_reservation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn closed_payee_receives_no_cross_shard_post() {
     let [anna, _, carl, dora] = customers();
-    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
     let close = Transfer { flags, ..pay(11, carl, dora, 0) };
     let reopen =
@@ -91,7 +91,7 @@ async fn closed_payee_receives_no_cross_shard_post() {
 #[tokio::test(flavor = "multi_thread")]
 async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
     let [anna, bea, carl, dora] = customers();
-    let mut twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let batch = vec![
         reserve(10, anna, carl, 600),
         pay(11, anna, bea, 401),
@@ -116,7 +116,7 @@ async fn batch_keeps_its_order_for_one_payer_and_chain_ends_cross_shards() {
 #[tokio::test(flavor = "multi_thread")]
 async fn ambiguous_post_pays_nothing() {
     let [anna, bea, carl, dora] = customers();
-    let twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let (bank, client) = (&twins.sharded, &twins.sharded.client);
     let ambiguous = Status::DebitAccountIdMustNotBeZero;
     for (event, status) in [
@@ -149,14 +149,14 @@ async fn ambiguous_post_pays_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn reservation_is_posted_while_another_shard_is_down() {
     let [_, _, carl, dora] = customers();
-    let twins = Twins::with_customers(2, &customers(), 1_000).await;
+    let twins = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
     let (client, context) = (&twins.sharded.client, twins.sharded.node.context());
     assert_eq!(post(client, post_of(11, 10)).await, Status::PendingTransferNotFound);
     assert_eq!(post(client, reserve(10, carl, dora, 100)).await, Status::Created);
-    let removed = context.router.remove(GroupId(1)).unwrap();
+    let removed = context.router.stop_serving_shard(GroupId(1)).unwrap();
     assert!(client.lookup_transfers(&[TransferId::new(10)]).await.unwrap()[0].is_some());
     assert_eq!(post(client, post_of(11, 10)).await, Status::IdAlreadyFailed);
     assert_eq!(post(client, post_of(12, 10)).await, Status::Created);
-    context.router.add(GroupId(1), removed);
+    context.router.start_serving_shard(GroupId(1), removed);
     twins.stop().await;
 }

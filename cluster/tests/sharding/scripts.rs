@@ -4,7 +4,7 @@
 //! A request that several shards reject by design is left out on both sides. `differences.txt` lists the
 //! scripts that still differ, each with the documented exception that explains it.
 
-use super::twins::{Request, Twins};
+use super::twins::{Request, SingleAndShardedClusters};
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
 use fen_book::microfinance::view::{SecurityView, TakingsView};
@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// A book that records its commands, each with the clock after it.
-struct Recorder<'a> {
+struct CommandRecorder<'a> {
     book: BookSubject,
     requests: &'a mut Vec<(u64, Option<Request>)>,
 }
@@ -32,7 +32,7 @@ macro_rules! delegate {
     };
 }
 
-impl Subject for Recorder<'_> {
+impl Subject for CommandRecorder<'_> {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         let request = match command {
             Command::CreateAccounts(events) => Some(Request::Accounts(events.to_vec())),
@@ -84,7 +84,7 @@ impl Subject for Recorder<'_> {
 }
 
 /// Sends a request to the sharded cluster, and the events that it supports to the single shard.
-async fn send_supported(twins: &mut Twins, mut request: Request) -> Result<(), String> {
+async fn send_supported(twins: &mut SingleAndShardedClusters, mut request: Request) -> Result<(), String> {
     let mut sharded = twins.sharded.send(&request).await;
     if sharded.as_ref().is_err_and(|reason| reason.contains("shard") && !reason.contains("unavailable")) {
         return Ok(());
@@ -100,7 +100,7 @@ async fn send_supported(twins: &mut Twins, mut request: Request) -> Result<(), S
             return Ok(());
         }
     }
-    twins.follow(&request, sharded).await.map(drop)
+    twins.send_to_single_and_compare(&request, sharded).await.map(drop)
 }
 
 /// Returns the first difference that a script shows.
@@ -109,10 +109,10 @@ async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> 
     let recording = &mut requests;
     let recorded = golden::script(path, Blessing::Check, move |start| {
         recording.push((start.get(), None));
-        Box::new(Recorder { book: BookSubject::new(start), requests: recording })
+        Box::new(CommandRecorder { book: BookSubject::new(start), requests: recording })
     });
     recorded.unwrap();
-    let mut twins = Twins::start(shards, requests[0].0).await;
+    let mut twins = SingleAndShardedClusters::start(shards, requests[0].0).await;
     let mut result = Ok(());
     for (clock, request) in requests {
         twins.clock.0.store(clock, Ordering::Relaxed);

@@ -1,6 +1,6 @@
 //! Takings loans whose sales come from other shards, and security whose parties are on them.
 
-use super::twins::{Bank, Request, Twins, customer_on, post_of, reserve};
+use super::twins::{Request, SingleAndShardedClusters, SingleNodeCluster, customer_on, post_of, reserve};
 use crate::test_cluster::{BANK, pay};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::microfinance::{MicrofinanceAction, SecurityMessage};
@@ -10,17 +10,17 @@ use serde_json::Value;
 use std::time::Duration;
 use tokio::time::Instant;
 
-async fn run(twins: &mut Twins, line: String, status: &str) {
+async fn run(twins: &mut SingleAndShardedClusters, line: String, status: &str) {
     twins.expect(Request::Json(line), &[status]).await;
 }
 
 /// Posts a transfer and waits until both banks have the same balances.
-async fn post(twins: &mut Twins, transfer: Transfer) {
+async fn post(twins: &mut SingleAndShardedClusters, transfer: Transfer) {
     twins.expect(Request::Transfers(vec![transfer]), &["created"]).await;
     twins.compare(Duration::from_mins(1)).await.unwrap();
 }
 
-async fn repaid(twins: &Twins) -> String {
+async fn repaid_amount(twins: &SingleAndShardedClusters) -> String {
     let reply = twins.sharded.client.execute(r#"{"op":"lookup_takings_loans","ids":[400]}"#).await.unwrap();
     serde_json::from_str::<Value>(&reply).unwrap()["results"][0]["repaid"].as_str().unwrap().to_owned()
 }
@@ -41,7 +41,7 @@ fn guarantee(borrower: AccountId, guarantor: AccountId) -> String {
 async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
     let customers = [(1, 0), (1, 1), (2, 0)].map(|(shard, index)| customer_on(shard, 2, index));
     let [vendor, neighbour, buyer] = customers;
-    let mut twins = Twins::with_customers(2, &customers, 50_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
     run(&mut twins, r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(), "created").await;
     run(&mut twins, r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(), "created").await;
     run(&mut twins, disburse(vendor), "created").await;
@@ -54,19 +54,19 @@ async fn sales_and_reversals_from_another_shard_change_the_loan_alike() {
 
     post(&mut twins, pay(10, buyer, vendor, 10_000)).await;
     post(&mut twins, reserve(11, buyer, vendor, 20_000)).await;
-    assert_eq!(repaid(&twins).await, "1300");
+    assert_eq!(repaid_amount(&twins).await, "1300");
     post(&mut twins, post_of(12, 11)).await;
-    assert_eq!(repaid(&twins).await, "3900");
+    assert_eq!(repaid_amount(&twins).await, "3900");
     for (sale, amount, left) in [(10, 10_000, "2600"), (12, 20_000, "0")] {
         let id = reversal_id(TransferId::new(sale)).get();
         post(&mut twins, Transfer { user_data_128: sale, ..pay(id, vendor, buyer, amount) }).await;
-        assert_eq!(repaid(&twins).await, left);
+        assert_eq!(repaid_amount(&twins).await, left);
     }
     twins.finish().await;
 }
 
 /// Returns the loan's security, and the balances and the security of the accounts.
-async fn security(bank: &Bank, accounts: &[AccountId]) -> Vec<String> {
+async fn describe_loan_security(bank: &SingleNodeCluster, accounts: &[AccountId]) -> Vec<String> {
     let mut lines = vec![r#"{"op":"lookup_loan_security","ids":[400]}"#.to_owned()];
     lines.extend(accounts.iter().map(|id| format!(r#"{{"op":"get_account_security","account_id":"{id}"}}"#)));
     let mut state = Vec::new();
@@ -80,11 +80,14 @@ async fn security(bank: &Bank, accounts: &[AccountId]) -> Vec<String> {
 }
 
 /// Waits until both banks show the same security.
-async fn same_security(twins: &Twins, accounts: &[AccountId]) -> Vec<String> {
+async fn wait_for_same_loan_security(
+    twins: &SingleAndShardedClusters,
+    accounts: &[AccountId],
+) -> Vec<String> {
     let (expected, deadline) =
-        (security(&twins.single, accounts).await, Instant::now() + Duration::from_mins(1));
+        (describe_loan_security(&twins.single, accounts).await, Instant::now() + Duration::from_mins(1));
     loop {
-        let found = security(&twins.sharded, accounts).await;
+        let found = describe_loan_security(&twins.sharded, accounts).await;
         if found == expected || Instant::now() >= deadline {
             assert_eq!(found, expected);
             return found;
@@ -97,7 +100,7 @@ async fn same_security(twins: &Twins, accounts: &[AccountId]) -> Vec<String> {
 async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
     let customers = [(1, 0), (2, 0), (2, 1)].map(|(shard, index)| customer_on(shard, 2, index));
     let [vendor, guarantor, leader] = customers;
-    let mut twins = Twins::with_customers(2, &customers, 50_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &customers, 50_000).await;
     let on_loan =
         |op: &str, fields: &str| format!(r#"{{"op":"{op}","account_id":"{vendor}","loan_id":400{fields}}}"#);
     let item = |amount: u32| format!(r#","owner_account_id":"{leader}","collateral_id":7,"amount":{amount}"#);
@@ -125,7 +128,7 @@ async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
     twins.expect(Request::Transfers(vec![pay(10, guarantor, BANK, 49_001)]), &["exceeds_holds"]).await;
     // No client waits for the release that this sale causes: 1,300 of 11,400 is repaid, so 114 of 1,000 is released.
     twins.expect(Request::Transfers(vec![pay(11, BANK, vendor, 10_000)]), &["created"]).await;
-    assert!(same_security(&twins, &customers).await[2].contains(r#""held":"886""#));
+    assert!(wait_for_same_loan_security(&twins, &customers).await[2].contains(r#""held":"886""#));
 
     twins.expect(Request::Transfers(vec![pay(12, vendor, BANK, 68_700)]), &["created"]).await;
     run(&mut twins, r#"{"op":"day_end","through":"2026-05-04"}"#.to_owned(), "created").await;
@@ -135,10 +138,11 @@ async fn guarantors_owners_and_members_on_another_shard_secure_a_loan_alike() {
     {
         run(&mut twins, line, status).await;
     }
-    assert_eq!(same_security(&twins, &customers).await[4..], ["0", "49114", "40786"]);
+    assert_eq!(wait_for_same_loan_security(&twins, &customers).await[4..], ["0", "49114", "40786"]);
 
-    let act =
-        AgreementAction::Microfinance(MicrofinanceAction::Message(Box::new(SecurityMessage::outbox(400))));
+    let act = AgreementAction::Microfinance(MicrofinanceAction::Message(Box::new(
+        SecurityMessage::outbox_query(400),
+    )));
     let order = AgreementOrder { account_id: vendor, effective_on: BusinessDate::default(), act };
     let rejection =
         twins.sharded.send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode())).await;

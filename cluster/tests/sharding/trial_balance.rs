@@ -1,13 +1,13 @@
 //! The trial balance of a past day.
 
-use super::twins::{Request, Twins, customer_on, post_of, reserve};
+use super::twins::{Request, SingleAndShardedClusters, customer_on, post_of, reserve};
 use crate::test_cluster::pay;
 use fen_book::BusinessDate;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn past_day_counts_a_cross_shard_transfer_once() {
     let [anna, carl] = [1, 2].map(|shard| customer_on(shard, 2, 0));
-    let mut twins = Twins::with_customers(2, &[anna, carl], 1_000).await;
+    let mut twins = SingleAndShardedClusters::with_customers(2, &[anna, carl], 1_000).await;
     for request in [
         Request::Transfers(vec![pay(1, anna, carl, 300)]),
         Request::Transfers(vec![reserve(2, carl, anna, 70)]),

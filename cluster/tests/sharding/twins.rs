@@ -10,7 +10,7 @@ use fen_book::{
     Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::clock::ProposalClock;
-use fen_cluster::{Config, Environment, Node};
+use fen_cluster::{Config, Node, NodeEnvironment};
 use fen_store::disk::MemoryDisk;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -20,7 +20,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Noon on 2026-04-30, in nanoseconds.
-const START: u64 = 1_777_550_400_000_000_000;
+const START_TIME_NS: u64 = 1_777_550_400_000_000_000;
 
 /// A clock that moves only when the test sets it.
 pub(super) struct ManualClock(pub(super) AtomicU64);
@@ -77,18 +77,18 @@ pub(super) enum Request {
     Json(String),
 }
 
-fn names<T, S: ToString>(outcomes: &[T], status: impl Fn(&T) -> S) -> Vec<String> {
+fn status_names<T, S: ToString>(outcomes: &[T], status: impl Fn(&T) -> S) -> Vec<String> {
     outcomes.iter().map(|outcome| status(outcome).to_string()).collect()
 }
 
 /// A cluster of one node.
-pub(super) struct Bank {
+pub(super) struct SingleNodeCluster {
     pub(super) client: Client,
     pub(super) node: Node,
     _directory: tempfile::TempDir,
 }
 
-impl Bank {
+impl SingleNodeCluster {
     async fn start(shards: u32, clock: Arc<ManualClock>) -> Self {
         let (directory, addresses) = (tempfile::tempdir().unwrap(), addresses());
         let (peer_address, client_address) = (addresses[0].to_string(), addresses[1].to_string());
@@ -97,8 +97,9 @@ impl Bank {
             "client_address": client_address, "security": {"plaintext": true},
         }))
         .unwrap();
-        let machine = Environment::machine(&config).unwrap();
-        let environment = Environment { disk: Arc::new(MemoryDisk::new()), clock, indexes: None, ..machine };
+        let machine = NodeEnvironment::from_host_machine(&config).unwrap();
+        let environment =
+            NodeEnvironment { disk: Arc::new(MemoryDisk::new()), clock, indexes: None, ..machine };
         let node = Node::start_in(environment, config).await.unwrap();
         let client = Client::new(std::slice::from_ref(&client_address), CLIENT_OPTIONS).unwrap();
         client.init(vec![wire::Node { id: 1, peer_address, client_address }], shards).await.unwrap();
@@ -114,20 +115,24 @@ impl Bank {
         let client = &self.client;
         Ok(match request {
             Request::Accounts(events) => {
-                names(&client.create_accounts(events).await?, |one| one.status.name())
+                status_names(&client.create_accounts(events).await?, |one| one.status.name())
             }
             Request::Transfers(events) => {
-                names(&client.create_transfers(events).await?, |one| one.status.name())
+                status_names(&client.create_transfers(events).await?, |one| one.status.name())
             }
             Request::Receipts(events) => {
-                names(&client.create_transfers_with_balances(events).await?, |one| one.outcome.status.name())
+                status_names(&client.create_transfers_with_balances(events).await?, |one| {
+                    one.outcome.status.name()
+                })
             }
             Request::Openings(events) => {
-                names(&client.open_accounts(events).await?, |one| format!("{:?}", one.status))
+                status_names(&client.open_accounts(events).await?, |one| format!("{:?}", one.status))
             }
-            Request::Limits(events) => names(&client.set_limits(events).await?, |one| one.status.name()),
+            Request::Limits(events) => {
+                status_names(&client.set_limits(events).await?, |one| one.status.name())
+            }
             Request::ChainEnds(events) => {
-                names(&client.end_chains(events).await?, |one| one.outcome.status.name())
+                status_names(&client.end_chains(events).await?, |one| one.outcome.status.name())
             }
             Request::Loans(body) => {
                 let command = LoanCommand::decode(body).unwrap();
@@ -136,15 +141,17 @@ impl Bank {
                 while step.is_some_and(|step| !step.is_done) {
                     step = client.loans(&command).await?.day_end;
                 }
-                names(&reply.results, |result| result.name.clone())
+                status_names(&reply.results, |result| result.name.clone())
             }
             Request::Agreements(body) => {
                 let command = AgreementCommand::decode(body).unwrap();
-                names(&client.deposits(&command).await?, |one| one.status.name())
+                status_names(&client.deposits(&command).await?, |one| one.status.name())
             }
             Request::Json(line) => {
                 let reply: serde_json::Value = serde_json::from_str(&client.execute(line).await?).unwrap();
-                names(reply["results"].as_array().unwrap(), |one| one["status"].as_str().unwrap().to_owned())
+                status_names(reply["results"].as_array().unwrap(), |one| {
+                    one["status"].as_str().unwrap().to_owned()
+                })
             }
         })
     }
@@ -158,7 +165,7 @@ impl Bank {
             let request = wire::StatementRequest { account_id, limit: 1_000, ..Default::default() };
             let query = statements::read_statement_request(&request);
             let (statement, _next) = self.client.statement(&query, "").await.unwrap().unwrap();
-            let mut lines = names(&statement.lines, |line| {
+            let mut lines = status_names(&statement.lines, |line| {
                 let Transfer { debit_account_id, amount, code, .. } = line.transfer;
                 let side = if debit_account_id == account.id { "debit" } else { "credit" };
                 format!("{}: {side} of {amount}, code {code}, value date {:?}", account.id, line.value_on)
@@ -179,9 +186,9 @@ impl Bank {
 }
 
 /// See the module documentation.
-pub(super) struct Twins {
-    pub(super) single: Bank,
-    pub(super) sharded: Bank,
+pub(super) struct SingleAndShardedClusters {
+    pub(super) single: SingleNodeCluster,
+    pub(super) sharded: SingleNodeCluster,
     pub(super) clock: Arc<ManualClock>,
     accounts: BTreeSet<AccountId>,
 }
@@ -190,17 +197,19 @@ fn difference(single: &impl Debug, sharded: &impl Debug) -> String {
     format!("one shard: {single:?}, several: {sharded:?}")
 }
 
-impl Twins {
+impl SingleAndShardedClusters {
     pub(super) async fn start(shards: u32, now: u64) -> Self {
         let clock = Arc::new(ManualClock(AtomicU64::new(now)));
-        let (single, sharded) =
-            tokio::join!(Bank::start(1, clock.clone()), Bank::start(shards, clock.clone()));
+        let (single, sharded) = tokio::join!(
+            SingleNodeCluster::start(1, clock.clone()),
+            SingleNodeCluster::start(shards, clock.clone())
+        );
         Self { single, sharded, clock, accounts: BTreeSet::new() }
     }
 
     /// Starts clusters with a bank account and customers who have `balance` each and cannot overdraw.
     pub(super) async fn with_customers(shards: u32, customers: &[AccountId], balance: u128) -> Self {
-        let mut twins = Self::start(shards, START).await;
+        let mut twins = Self::start(shards, START_TIME_NS).await;
         let account =
             |id, flags| Account { id, ledger: CNY, code: Code::new(2), flags, ..Account::default() };
         let accounts = customers.iter().map(|id| account(*id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS));
@@ -214,11 +223,11 @@ impl Twins {
     /// Sends a request to both clusters. Returns the statuses, or their difference.
     pub(super) async fn send(&mut self, request: Request) -> Result<Vec<String>, String> {
         let sharded = self.sharded.send(&request).await;
-        self.follow(&request, sharded).await
+        self.send_to_single_and_compare(&request, sharded).await
     }
 
     /// Sends a request to the single shard, and compares the result with that of the sharded cluster.
-    pub(super) async fn follow(
+    pub(super) async fn send_to_single_and_compare(
         &mut self,
         request: &Request,
         sharded: Result<Vec<String>, String>,

@@ -9,7 +9,9 @@ use fen_book::{
     Outcome, Transfer, TransferId,
 };
 use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
-use fen_cluster::{Certificates, Config, Environment, Limits, Node, NodeError, SecurityConfig, TimingConfig};
+use fen_cluster::{
+    Certificates, Config, Node, NodeEnvironment, NodeError, NodeResourceLimits, SecurityConfig, TimingConfig,
+};
 use fen_net::{CertificateAuthority, NODES_NAME, NetError, NodeId, Release, node_name};
 use fen_store::disk::{MemoryDisk, RealDisk};
 use std::collections::BTreeMap;
@@ -55,10 +57,14 @@ pub struct TestCluster {
 
 impl TestCluster {
     pub async fn bootstrap(shards: u32, ca: Option<&CertificateAuthority>) -> Self {
-        Self::bootstrap_with(shards, ca, &Limits::default()).await
+        Self::bootstrap_with(shards, ca, &NodeResourceLimits::default()).await
     }
 
-    pub async fn bootstrap_with(shards: u32, ca: Option<&CertificateAuthority>, limits: &Limits) -> Self {
+    pub async fn bootstrap_with(
+        shards: u32,
+        ca: Option<&CertificateAuthority>,
+        limits: &NodeResourceLimits,
+    ) -> Self {
         Self::bootstrap_on(Vec::new(), shards, ca, limits).await
     }
 
@@ -67,7 +73,7 @@ impl TestCluster {
         disks: Vec<Arc<MemoryDisk>>,
         shards: u32,
         ca: Option<&CertificateAuthority>,
-        limits: &Limits,
+        limits: &NodeResourceLimits,
     ) -> Self {
         let test_cluster = Self::start_uninitialised(disks, ca, limits, |_configs| {}).await;
         let entries = test_cluster.configs.iter().map(|config| wire::Node {
@@ -83,7 +89,7 @@ impl TestCluster {
     pub async fn start_uninitialised(
         disks: Vec<Arc<MemoryDisk>>,
         ca: Option<&CertificateAuthority>,
-        limits: &Limits,
+        limits: &NodeResourceLimits,
         prepare: impl FnOnce(&mut [Config]),
     ) -> Self {
         let directory = tempfile::tempdir().unwrap();
@@ -178,7 +184,8 @@ impl TestCluster {
                 start_on(&runtime, &self.configs[index], self.disks.get(index), self.releases[index]).await;
             let fault = match started {
                 Ok(node) => {
-                    let failed = tokio::time::timeout(Duration::from_mins(1), node.failed()).await;
+                    let failed =
+                        tokio::time::timeout(Duration::from_mins(1), node.wait_for_fatal_error()).await;
                     node.stop().await;
                     runtime.shutdown_background();
                     return failed.expect("the node stops with an error");
@@ -215,7 +222,7 @@ impl TestCluster {
         None
     }
 
-    pub async fn open(&self, ids: &[AccountId]) {
+    pub async fn open_accounts(&self, ids: &[AccountId]) {
         let account = |id: &AccountId| Account {
             id: *id,
             ledger: CNY,
@@ -291,9 +298,9 @@ async fn start_on(
     disk: Option<&Arc<MemoryDisk>>,
     release: Release,
 ) -> Result<Node, NodeError> {
-    let environment = Environment { release, ..Environment::machine(config)? };
+    let environment = NodeEnvironment { release, ..NodeEnvironment::from_host_machine(config)? };
     let environment = match disk {
-        Some(disk) => Environment { disk: disk.clone(), ..environment },
+        Some(disk) => NodeEnvironment { disk: disk.clone(), ..environment },
         None => environment,
     };
     runtime.spawn(Node::start_in(environment, config.clone())).await.unwrap()

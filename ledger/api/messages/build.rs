@@ -9,7 +9,7 @@ use std::{env, fs};
 type BuildResult<T> = Result<T, Box<dyn Error>>;
 
 /// The areas that have a struct, and its name.
-const STRUCTS: [(&str, &str); 9] = [
+const AREA_STRUCT_NAMES: [(&str, &str); 9] = [
     ("console/collections", "Collections"),
     ("console/errors", "Errors"),
     ("console/frame", "Frame"),
@@ -26,7 +26,7 @@ fn main() -> BuildResult<()> {
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("files.rs"), file_table()?)?;
     let mut structs = String::new();
-    for (area, name) in STRUCTS {
+    for (area, name) in AREA_STRUCT_NAMES {
         structs += &area_struct(area, name)?;
     }
     Ok(fs::write(out.join("labels.rs"), structs)?)

@@ -4,7 +4,7 @@
 use super::requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber};
 use crate::{Actor, AsyncLedger, Ledger, LedgerResult};
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::event::{ChargeKind, DebtKind};
+use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{DUE, LoanAction, Reschedule};
 use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
@@ -209,7 +209,7 @@ lending_methods! {
         LoanAction::SellAt { owner: buyer, price }
     }
     /// Waives billed interest, or principal.
-    waive_debt(kind: DebtKind, amount: Amount) {
+    waive_debt(kind: WaivedDebtKind, amount: Amount) {
         LoanAction::WaiveDebt { kind, amount }
     }
     /// Closes the loan for an agreed payment from its account, and waives the rest of the payoff amount.

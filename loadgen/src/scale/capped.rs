@@ -34,7 +34,7 @@ pub(super) fn measure(
     cluster: &ScaleCluster,
     send: &mut dyn FnMut(SendSchedule) -> LoadResult<PacedResult>,
 ) -> LoadResult<CappedRate> {
-    let quota = CpuQuota::apply(&cluster.processes.processes(), plan.quota_percent, plan.cap)?;
+    let quota = CpuQuota::apply(&cluster.processes.process_ids(), plan.quota_percent, plan.cap)?;
     let (terms, mut trials) = (cluster.terms()?, Vec::new());
     while let Some(rate) = next_rate(plan.rate, &trials) {
         wait_until_quiet(plan, cluster)?;

@@ -60,7 +60,7 @@ pub(super) fn meter(
     cluster: &ScaleCluster,
     load: impl FnOnce() -> LoadResult<PacedResult>,
 ) -> LoadResult<MeteredWindow> {
-    let sample = || cluster.processes.processes().into_iter().map(CpuSample::of).collect::<Vec<_>>();
+    let sample = || cluster.processes.process_ids().into_iter().map(CpuSample::of).collect::<Vec<_>>();
     let (before, generator_before, started) = (sample(), process_cpu(), Instant::now());
     let result = load()?;
     let seconds = started.elapsed().as_secs_f64();

@@ -5,7 +5,7 @@ use crate::run_dir::RunDir;
 use crate::target::Cluster;
 use crate::teardown;
 use fen_api::{Client, ClientOptions};
-use fen_cluster::local::{Hosts, Layout, LocalCluster, SHARED_CPU_TIMING, set_timing};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, SHARED_CPU_TIMING, set_timing};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
@@ -32,18 +32,20 @@ impl ScaleCluster {
     /// Starts the nodes and waits until each leads its shard.
     pub(super) fn start(program: &Path, size: u16, data: Option<&Path>) -> LoadResult<Self> {
         let data_dir = RunDir::open(data.map(|data| data.join(format!("nodes-{size}"))).as_deref())?;
-        let port =
-            Layout::free_port(size).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
-        let layout = Layout { nodes: size, port, is_plaintext: true, hosts: Hosts::Loopback };
-        let files = layout.files(data_dir.path())?;
+        let port = LocalClusterLayout::free_port(size)
+            .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
+        let layout =
+            LocalClusterLayout { nodes: size, port, is_plaintext: true, hosts: NodeIpAssignment::Loopback };
+        let files = layout.ensure_config_files(data_dir.path())?;
         set_timing(&files, &SHARED_CPU_TIMING)?;
         let processes = LocalCluster::start_quietly(program, &files)?;
         let admin = Cluster::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
-        teardown::registry().processes = processes.processes();
+        teardown::registry().processes = processes.process_ids();
         let mut cluster = Self { admin, leaders: Vec::new(), processes, size, data_dir };
         let shards = u32::from(size);
         cluster.admin.block_on(cluster.processes.bootstrap(shards))?;
-        let is_spread = cluster.admin.block_on(cluster.processes.spread(shards, START_TIMEOUT))?;
+        let is_spread =
+            cluster.admin.block_on(cluster.processes.spread_replicas_and_leaders(shards, START_TIMEOUT))?;
         let groups = cluster.admin.block_on(cluster.processes.led_groups())?;
         let leads_own_shard =
             |shard| groups.get(&shard).is_some_and(|group| group.leader == u64::from(shard));

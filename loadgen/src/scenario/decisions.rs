@@ -20,9 +20,9 @@ use fen_credit::{FeatureReader, Scratch};
 use fen_ledger::{BusinessDate, LoanCommand, LoanReply};
 use fen_terms::Day;
 use fen_workflows::credit::DecisionService;
-use fen_workflows::credit::case::{ParseContext, read};
+use fen_workflows::credit::case::{ParseContext, parse_application};
 use fen_workflows::credit::record::DecisionRecorder;
-use fen_workflows::order::OrderError;
+use fen_workflows::order::CommandError;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
@@ -102,11 +102,11 @@ impl Driver<'_> {
                 std::thread::sleep(due.saturating_duration_since(sent_at));
                 sent_at = due;
             }
-            let features = read(line.as_bytes(), 1, &mut reader, &edge);
+            let features = parse_application(line.as_bytes(), 1, &mut reader, &edge);
             let features = features.map_err(|errors| LoadError::Process(errors.to_message()))?;
             let (_, outcome) = self.service.decide(&features, &mut scratch).map_err(|error| match error {
-                OrderError::Books(error) => error.into(),
-                OrderError::Field { .. } | OrderError::InvalidResponse(_) => {
+                CommandError::Books(error) => error.into(),
+                CommandError::Field { .. } | CommandError::InvalidResponse(_) => {
                     LoadError::Process(error.to_string())
                 }
             })?;

@@ -19,7 +19,7 @@ use fen_connection::{Connection, report_query};
 use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{AccountId, Code, LoanId, Period, Transfer, TransferSearch};
 use fen_terms::Day;
-use fen_workflows::loan::{ComponentAmounts, InstalmentView, LoanResponse, Minor};
+use fen_workflows::loan::{ComponentAmounts, InstalmentView, LoanResponse, MinorUnits};
 use std::collections::HashSet;
 use std::path::Path;
 
@@ -142,7 +142,7 @@ fn day(text: &str) -> Result<Cell, ExportError> {
     Day::parse(text).map(Cell::Day).ok_or_else(|| malformed_loan(&format!("'{text}' is not a valid date")))
 }
 
-fn amount(minor: Minor) -> Result<Cell, ExportError> {
+fn amount(minor: MinorUnits) -> Result<Cell, ExportError> {
     u128::try_from(minor.0)
         .map(Cell::Amount)
         .map_err(|_| malformed_loan(&format!("'{minor}' is not a valid amount")))

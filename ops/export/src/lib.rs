@@ -27,7 +27,7 @@ use clap::{Args, ValueEnum};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, Network, Token};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
-use fen_json::{Json, Path as Place};
+use fen_json::{FieldPath as Place, Json};
 use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::search::FOUND_MAX;
 use fen_ledger::{

@@ -17,7 +17,8 @@ pub(crate) type CsvWriter<'a> = csv::Writer<&'a mut dyn Write>;
 /// Returns any [`ExportError`].
 pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &TRANSFER_COLUMNS, &mut |writer, destination| {
-        selection.for_each_record(&mut |shard, line| row(writer, &export::transfer(shard, line), destination))
+        selection
+            .for_each_record(&mut |shard, line| row(writer, &export::transfer_row(shard, line), destination))
     })
 }
 
@@ -29,7 +30,7 @@ pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<Writ
     let columns = [&ACCOUNT_COLUMNS[..], &[LIMIT_COLUMN]].concat();
     write(path, "", &columns, &mut |writer, destination| {
         selection.for_each_account_with_limit(&mut |account, limit| {
-            let cells = export::account(account);
+            let cells = export::account_row(account);
             row(writer, &[&cells[..], &[limit.to_string()]].concat(), destination)
         })
     })

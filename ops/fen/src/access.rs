@@ -9,13 +9,13 @@ pub(crate) mod proposals;
 use crate::confirm;
 use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
-use crate::order::amount;
+use crate::ids::{parse_day, parse_id_or_iban};
+use crate::order::parse_amount;
 use crate::print::{Column, currency, table, unsigned_money};
 use clap::{Args, Subcommand};
 use fen_access::access::{AccessCommand, Grant as Given, Scope};
 use fen_access::audit::format_timestamp;
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Role};
 use fen_api::Client;
 use fen_terms::Day;
@@ -41,9 +41,9 @@ pub(crate) struct Arguments {
 enum Command {
     Issue(issue::Arguments),
     Grant(Grant),
-    Revoke(Revoke),
-    List(List),
-    Close(Close),
+    Revoke(RevokeRoleArguments),
+    List(ListGrantsArguments),
+    Close(EnforceAccessArguments),
 }
 
 /// Grant a role to a person or a program. Granting it again replaces its limits.
@@ -63,7 +63,7 @@ struct Grant {
     #[arg(long, value_name = "NUMBER")]
     ledger: Vec<u32>,
     /// Only for loans of this product. Can be repeated.
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     product: Vec<u128>,
     /// The largest amount without approval by a second person. Needs one --ledger, which gives the currency.
     #[arg(long, value_name = "AMOUNT", requires = "ledger")]
@@ -83,7 +83,7 @@ struct Grant {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen access revoke clerk-1 --endpoint 127.0.0.1:7001 --certificates sun")]
-struct Revoke {
+struct RevokeRoleArguments {
     /// The name.
     #[arg(value_name = "NAME")]
     principal: Principal,
@@ -97,9 +97,9 @@ struct Revoke {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen access list --as-of 2026-12-01 --endpoint 127.0.0.1:7001 --certificates sun")]
-struct List {
+struct ListGrantsArguments {
     /// As of the end of this day, UTC [default: now].
-    #[arg(long, value_name = "DAY", value_parser = day)]
+    #[arg(long, value_name = "DAY", value_parser = parse_day)]
     as_of: Option<Day>,
     #[command(flatten)]
     reach: ClusterArgs,
@@ -111,7 +111,7 @@ struct List {
   fen access close --endpoint 127.0.0.1:7001 --certificates sun
 
 Until then, nodes only log the requests that they would deny: check those logs first. Enforcement cannot be disabled.")]
-struct Close {
+struct EnforceAccessArguments {
     #[command(flatten)]
     reach: ClusterArgs,
 }
@@ -128,7 +128,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 person: grant.person.clone(),
             };
             let done = format!("{} now has the role {}", grant.principal, role_name(grant.role));
-            command(&grant.reach, &Request::Order(access_command), &done, json)
+            execute_and_print(&grant.reach, &AccessControlRequest::Order(access_command), &done, json)
         }
         Command::Revoke(revoke) => {
             let access_command =
@@ -136,12 +136,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let role =
                 revoke.role.map_or("any role".to_owned(), |role| format!("the role {}", role_name(role)));
             let done = format!("{} no longer has {role}", revoke.principal);
-            command(&revoke.reach, &Request::Order(access_command), &done, json)
+            execute_and_print(&revoke.reach, &AccessControlRequest::Order(access_command), &done, json)
         }
         Command::List(arguments) => list(arguments, json),
-        Command::Close(close) => command(
+        Command::Close(close) => execute_and_print(
             &close.reach,
-            &Request::Close,
+            &AccessControlRequest::Close,
             "roles are now enforced: anything not granted is rejected",
             json,
         ),
@@ -152,7 +152,7 @@ impl Grant {
     fn scope(&self) -> Result<Scope, Failure> {
         let parse_amount = |option: &str, text: &Option<String>| match (text, &self.ledger[..]) {
             (None, _) => Ok(None),
-            (Some(text), [ledger]) => amount(text, *ledger).map(Some),
+            (Some(text), [ledger]) => parse_amount(text, *ledger).map(Some),
             (Some(_), _) => Err(Failure::usage(format!("{option}: an amount needs exactly one currency"))
                 .help("specify one --ledger; each currency needs its own role")),
         };
@@ -181,7 +181,10 @@ fn role_name(role: Role) -> String {
 }
 
 /// Sends an access control request to the cluster and returns its reply.
-pub(crate) async fn send_request(client: &Client, request: &Request) -> Result<AccessReply, Failure> {
+pub(crate) async fn send_request(
+    client: &Client,
+    request: &AccessControlRequest,
+) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(|error| Failure::usage(error.to_string()))?;
     let reply = client.access(&json).await.map_err(failure)?;
     serde_json::from_str(&reply).map_err(|error| {
@@ -197,9 +200,9 @@ pub(crate) fn unexpected_reply() -> Failure {
 }
 
 /// Executes a request and prints `done` on success.
-pub(crate) fn command(
+pub(crate) fn execute_and_print(
     connection: &ClusterArgs,
-    request: &Request,
+    request: &AccessControlRequest,
     done: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
@@ -218,8 +221,9 @@ fn end_of_day_ms(day: Day) -> u64 {
     u64::try_from(i64::from(day.number()) + 1).unwrap_or(0).saturating_mul(86_400_000).saturating_sub(1)
 }
 
-fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
-    let reply = block_on(async { send_request(&arguments.reach.client()?, &Request::List).await })?;
+fn list(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Failure> {
+    let reply =
+        block_on(async { send_request(&arguments.reach.client()?, &AccessControlRequest::List).await })?;
     let AccessReply::List { mode, you, mut grants } = reply else { return Err(unexpected_reply()) };
     let at = arguments.as_of.map_or(u64::MAX, end_of_day_ms);
     grants.retain(|grant| grant.was_active_at(at));
@@ -236,11 +240,14 @@ fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
     let columns =
         ["who", "role", "ledgers", "products", "alone up to", "a day", "since", "granted by", "released by"];
     let columns = columns.map(Column::Text);
-    print_stdout(&format!("{mode_description}\nyou are {you}\n{}", table(&columns, grants.iter().map(row))))?;
+    print_stdout(&format!(
+        "{mode_description}\nyou are {you}\n{}",
+        table(&columns, grants.iter().map(grant_row))
+    ))?;
     Ok(Exit::Done)
 }
 
-fn row(grant: &Given) -> Vec<String> {
+fn grant_row(grant: &Given) -> Vec<String> {
     let all = |list: String| if list.is_empty() { "all".to_owned() } else { list };
     let ledgers: Vec<String> = grant.scope.ledgers.iter().map(|ledger| currency(*ledger)).collect();
     let products: Vec<&str> = grant.scope.products.iter().map(String::as_str).collect();

@@ -5,7 +5,7 @@ mod open;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column};
 use crate::statement;
 use clap::{Args, Subcommand};
@@ -29,9 +29,9 @@ use std::fmt::Write as _;
 Exit codes: 0 found, 1 no account with this id, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Action>,
+    act: Option<AccountCommand>,
     /// The account's id: decimal, 0x hexadecimal or a UUID.
-    #[arg(value_name = "ACCOUNT", required = true, value_parser = id)]
+    #[arg(value_name = "ACCOUNT", required = true, value_parser = parse_id_or_iban)]
     account: Option<u128>,
     /// Show this many of the latest entries.
     #[arg(long, value_name = "N", default_value_t = 5)]
@@ -41,7 +41,7 @@ pub(crate) struct Arguments {
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum AccountCommand {
     Open(open::Arguments),
     Limit(limit::Arguments),
 }
@@ -49,8 +49,8 @@ enum Action {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(Action::Open(open)) => return open::run(open, json),
-        Some(Action::Limit(limit)) => return limit::run(limit, json),
+        Some(AccountCommand::Open(open)) => return open::run(open, json),
+        Some(AccountCommand::Limit(limit)) => return limit::run(limit, json),
         None => {}
     }
     let connection = arguments.books.open()?;
@@ -123,7 +123,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
     let closed = if account.flags.contains(AccountFlags::CLOSED) { text!("cli-account-closed") } else { "" };
     let mut out = translate_line!(
         "cli-account-account-in-code",
-        account = print::id(account.id.get()),
+        account = print::format_id(account.id.get()),
         currency = print::currency(ledger),
         code = account.code.get(),
         closed
@@ -137,7 +137,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
     }
     out.push('\n');
     let facts = [
-        (text!("cli-common-balance"), print::balance(account)),
+        (text!("cli-common-balance"), print::format_balance(account)),
         (text!("cli-account-debits-posted"), money(account.debits_posted.get())),
         (text!("cli-account-credits-posted"), money(account.credits_posted.get())),
         (text!("cli-account-debits-reserved"), money(account.debits_pending.get())),

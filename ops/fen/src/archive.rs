@@ -34,7 +34,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
     /// Move the journal segments whose records were all booked before this business date.
-    #[arg(long, value_name = "DATE", value_parser = date)]
+    #[arg(long, value_name = "DATE", value_parser = parse_date)]
     before: Day,
     /// The directory to move them to, on any file system; on a cluster it must exist on every node, or be an s3:// URL [default: journal/archive in the
     /// data directory].
@@ -42,7 +42,7 @@ pub(crate) struct Arguments {
     to: Option<PathBuf>,
 }
 
-fn date(text: &str) -> Result<Day, String> {
+fn parse_date(text: &str) -> Result<Day, String> {
     Day::parse(text).ok_or_else(|| format!("{text:?} is not a date; write it as 2026-03-31"))
 }
 
@@ -101,12 +101,12 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
     }
     let ledger = open_existing(data)?;
     if let Some(to) = &arguments.to {
-        link(&data.join("journal").join("archive"), to)?;
+        ensure_archive_symlink(&data.join("journal").join("archive"), to)?;
     }
     let before = ledger
         .start_of_day(BusinessDate::new(arguments.before.number()))
         .map_err(|error| ledger_stopped(&error))?;
-    let bar = crate::progress::items("archive", 0);
+    let bar = crate::progress::items_bar("archive", 0);
     let moved = ledger.archive_before(before, |_| bar.inc(1));
     bar.finish_and_clear();
     let moved = moved.map_err(|error| Failure::rejected(error.to_string()))?;
@@ -117,7 +117,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
 }
 
 /// Makes `archive` a symbolic link to `to`, unless it already is.
-fn link(archive: &Path, to: &Path) -> Result<(), Failure> {
+fn ensure_archive_symlink(archive: &Path, to: &Path) -> Result<(), Failure> {
     let failure = |path: &Path, cause: &dyn std::fmt::Display| {
         Failure::unreachable(format!("{}: {cause}", path.display()))
             .help("specify an existing, writable directory")

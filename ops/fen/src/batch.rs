@@ -16,11 +16,11 @@ mod standing;
 mod statement;
 mod submit;
 
-pub(crate) use location::{Bank, BatchLocation};
+pub(crate) use location::{BatchLocation, LedgerWithPaymentFiles};
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::person;
+use crate::ids::user_name_parser;
 use crate::progress;
 use clap::{Args, Subcommand, ValueEnum};
 use fen_book::BusinessDate;
@@ -30,7 +30,7 @@ use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
 use fen_payments::ledger::LedgerError;
-use fen_workflows::files::{DueWork, FileEvent, FilesError, LoadedRules, ReportFormat as Answer};
+use fen_workflows::files::{DueWork, FileEvent, LoadedRules, PaymentFilesError, ReportFormat as Answer};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -68,16 +68,16 @@ pub(crate) struct Arguments {
 enum Command {
     Check(check::Arguments),
     Submit(submit::Arguments),
-    Status(Status),
+    Status(BatchStatusArguments),
     Result(ResultArguments),
     /// Approve a file that awaits approval, and execute it
     #[command(after_help = "Example:
   fen batch release SALARIES-2026-03 --data ./books --by bo")]
-    Release(DecisionArguments),
+    Release(ReleaseOrCancelArguments),
     /// Cancel the items of a file that are not done yet, and show where it stopped
     #[command(after_help = "Example:
   fen batch cancel SALARIES-2026-03 --data ./books --by bo")]
-    Cancel(DecisionArguments),
+    Cancel(ReleaseOrCancelArguments),
     Run(RunDueArguments),
     Statement(statement::Arguments),
     Item(item::Arguments),
@@ -110,7 +110,7 @@ fn parse_message_id(text: &str) -> Result<String, String> {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen batch status SALARIES-2026-03 --data ./books")]
-struct Status {
+struct BatchStatusArguments {
     /// The file's message id [default: all files].
     message_id: Option<String>,
     #[command(flatten)]
@@ -133,15 +133,15 @@ struct ResultArguments {
     #[command(flatten)]
     place: BatchLocation,
     /// The format.
-    #[arg(long, value_enum, default_value_t = Form::Csv)]
-    form: Form,
+    #[arg(long, value_enum, default_value_t = ResultFormat::Csv)]
+    form: ResultFormat,
     /// Write to this file [default: standard output].
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum, Debug)]
-enum Form {
+enum ResultFormat {
     /// One line per item.
     Csv,
     /// One JSON object per item.
@@ -151,19 +151,19 @@ enum Form {
     StatusReport,
 }
 
-impl From<Form> for Answer {
-    fn from(form: Form) -> Self {
+impl From<ResultFormat> for Answer {
+    fn from(form: ResultFormat) -> Self {
         match form {
-            Form::Csv => Self::Csv,
-            Form::Ndjson => Self::Ndjson,
-            Form::StatusReport => Self::StatusReport,
+            ResultFormat::Csv => Self::Csv,
+            ResultFormat::Ndjson => Self::Ndjson,
+            ResultFormat::StatusReport => Self::StatusReport,
         }
     }
 }
 
 /// Release a file that awaits a second person's approval, or cancel its remaining items.
 #[derive(Args, Debug)]
-struct DecisionArguments {
+struct ReleaseOrCancelArguments {
     /// The file's message id.
     message_id: String,
     /// The initiating party, if several have a file with this message id.
@@ -172,7 +172,7 @@ struct DecisionArguments {
     #[command(flatten)]
     place: BatchLocation,
     /// The person who releases or cancels it.
-    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = person())]
+    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
 }
 
@@ -203,16 +203,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             print_stdout(&if json { output::json(&entries) } else { output::table(&entries, now) })?;
             Ok(Exit::Done)
         }
-        Command::Result(arguments) => result(arguments),
+        Command::Result(arguments) => run_result(arguments),
         Command::Release(arguments) => {
             let bank = arguments.place.open_existing()?;
-            let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
+            let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Release { key: entry.file.key, by: arguments.by.clone() };
             resume(&bank, &bank.files().send_command(&command).map_err(failure)?, json)
         }
         Command::Cancel(arguments) => {
             let bank = arguments.place.open_existing()?;
-            let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
+            let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
             let entry = bank.files().send_command(&command).map_err(failure)?;
             // If the file is stored locally, release its reservations and collect the results so far.
@@ -241,7 +241,7 @@ fn unknown_file(id: &str) -> Failure {
 }
 
 /// Loads the processing rules for a file.
-pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
+pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
     let Some(path) = path else { return Ok(LoadedRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
         Failure::unreachable(translate!("cli-batch-cannot-be-read", path = path.display(), error))
@@ -254,7 +254,7 @@ pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
 }
 
 fn progress_bar_for(path: &Path) -> ProgressBar {
-    progress::bytes(text!("cli-common-checking"), fs::metadata(path).map_or(0, |metadata| metadata.len()))
+    progress::bytes_bar(text!("cli-common-checking"), fs::metadata(path).map_or(0, |metadata| metadata.len()))
 }
 
 /// Displays the progress of an operation on a file.
@@ -263,7 +263,7 @@ fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
         FileEvent::Read(bytes) => bar.inc(bytes),
         FileEvent::Progress(file, progress) => {
             bar.set_position(progress.position);
-            bar.set_message(output::moved(file, progress));
+            bar.set_message(output::format_amount_paid(file, progress));
         }
         FileEvent::NotReplicated(missing) => bar.suspend(|| {
             let error = Failure::unreachable(translate!(
@@ -295,7 +295,7 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
 fn status_failure(status: BatchStatus) -> Failure {
     let failure = Failure::rejected(translate!(
         "cli-batch-not-executed-status",
-        status = i18n::rejection(status.name()).unwrap_or(status.name())
+        status = i18n::rejection_message(status.name()).unwrap_or(status.name())
     ));
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
         return failure.help(text!("cli-batch-specify-your-name-with-by"));
@@ -307,41 +307,41 @@ fn status_failure(status: BatchStatus) -> Failure {
 }
 
 /// Converts an error about a file, identified by path or message id, to a command failure.
-fn file_failure(name: &Path, error: FilesError) -> Failure {
+fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
     match error {
-        FilesError::Store(error) => file_rejected(name, error),
-        FilesError::Repeats(repeats) => {
+        PaymentFilesError::Store(error) => file_rejected(name, error),
+        PaymentFilesError::Repeats(repeats) => {
             file_rejected(name, FileStoreError::Rejected(submit::held_for_repeats(&repeats)))
         }
-        FilesError::Rejected(status) => status_failure(status),
-        FilesError::Unknown => unknown_file(&name.display().to_string()),
+        PaymentFilesError::Rejected(status) => status_failure(status),
+        PaymentFilesError::Unknown => unknown_file(&name.display().to_string()),
         // The caller is not authorised, and nothing was executed.
-        FilesError::Books(LedgerError::Rejected(rejected)) => {
+        PaymentFilesError::Books(LedgerError::Rejected(rejected)) => {
             Failure::rejected(rejected.message).with_code(rejected.code)
         }
-        FilesError::Books(error) => {
+        PaymentFilesError::Books(error) => {
             Failure::unreachable(error.to_string()).help(text!("cli-batch-completed-work-is-saved-run"))
         }
-        FilesError::Stopped(error) => Failure::unreachable(translate!(
+        PaymentFilesError::Stopped(error) => Failure::unreachable(translate!(
             "cli-batch-name-was-interrupted-error",
             name = name.display(),
             error
         ))
         .help(text!("cli-batch-completed-work-is-saved")),
-        FilesError::Write(error) => {
+        PaymentFilesError::Write(error) => {
             Failure::unreachable(translate!("cli-batch-result-cannot-be-written", error))
         }
     }
 }
 
 /// Converts an error that concerns no particular file to a command failure.
-fn failure(error: FilesError) -> Failure {
+fn failure(error: PaymentFilesError) -> Failure {
     file_failure(Path::new(text!("cli-batch-payment-files")), error)
 }
 
 /// Converts an error about a registered file, which may be stored on another machine, to a command failure.
-fn entry_failure(entry: &BatchEntry, error: FilesError) -> Failure {
-    let is_not_stored_here = matches!(error, FilesError::Store(_));
+fn entry_failure(entry: &BatchEntry, error: PaymentFilesError) -> Failure {
+    let is_not_stored_here = matches!(error, PaymentFilesError::Store(_));
     let failure = file_failure(Path::new(&entry.file.message_id), error);
     if !is_not_stored_here {
         return failure;
@@ -349,7 +349,11 @@ fn entry_failure(entry: &BatchEntry, error: FilesError) -> Failure {
     failure.help(text!("cli-batch-file-is-stored-where-it-was-submitted"))
 }
 
-fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Failure> {
+fn find_batch_entry(
+    bank: &LedgerWithPaymentFiles,
+    id: &str,
+    initiator: Option<&str>,
+) -> Result<BatchEntry, Failure> {
     let mut entries = bank.files().by_message_id(Some(id)).map_err(failure)?;
     let key = initiator.map(|initiator| FileIds::new(initiator, id).key());
     if let Some(index) = entries.iter().position(|entry| Some(entry.file.key) == key) {
@@ -373,17 +377,22 @@ fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Fa
 }
 
 /// Executes the due items of a file and prints its state.
-fn resume(bank: &Bank, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
+fn resume(bank: &LedgerWithPaymentFiles, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
     execute_file(bank, entry, json, None)
 }
 
 /// Executes the due items of a new file. JSON output also lists the items booked on a different day than
 /// requested.
-fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value>) -> Result<Exit, Failure> {
-    let (started, bar) = (Instant::now(), progress::items(text!("cli-batch-items"), entry.file.items));
+fn execute_file(
+    bank: &LedgerWithPaymentFiles,
+    entry: &BatchEntry,
+    json: bool,
+    moved: Option<Value>,
+) -> Result<Exit, Failure> {
+    let (started, bar) = (Instant::now(), progress::items_bar(text!("cli-batch-items"), entry.file.items));
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
     let files = bank.files().with_progress(&on_step);
-    let outcome = files.resume(entry).and_then(|outcome| Ok((outcome, files.reload(entry)?)));
+    let outcome = files.execute_due_items(entry).and_then(|outcome| Ok((outcome, files.reload(entry)?)));
     bar.finish_and_clear();
     let (outcome, current) = match outcome {
         // A user who may submit files is not necessarily allowed to pay.
@@ -404,20 +413,25 @@ fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value
     let text = if json {
         output::format_run_as_json(&current, outcome.as_ref(), seconds, moved)
     } else {
-        output::run_text(&current, outcome.as_ref(), seconds, &bank.arguments)
+        output::format_run_summary(&current, outcome.as_ref(), seconds, &bank.arguments)
     };
     print_stdout(&text)?;
     Ok(if current.progress.refused > 0 { Exit::Rejected } else { Exit::Done })
 }
 
-fn result(arguments: &ResultArguments) -> Result<Exit, Failure> {
+fn run_result(arguments: &ResultArguments) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
-    let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
+    let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     write_result(&bank, &entry, arguments.form, arguments.out.as_deref())?;
     Ok(Exit::Done)
 }
 
-fn write_result(bank: &Bank, entry: &BatchEntry, form: Form, out: Option<&Path>) -> Result<(), Failure> {
+fn write_result(
+    bank: &LedgerWithPaymentFiles,
+    entry: &BatchEntry,
+    form: ResultFormat,
+    out: Option<&Path>,
+) -> Result<(), Failure> {
     write_atomically(out, |out| {
         bank.files().write_report(entry, form.into(), out).map_err(|error| entry_failure(entry, error))
     })
@@ -445,7 +459,7 @@ pub(crate) fn write_atomically(
 
 fn run_due(arguments: &RunDueArguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
-    let (exit, _next_on) = run_files(&bank, &rules(arguments.rules.as_deref())?, json)?;
+    let (exit, _next_on) = run_files(&bank, &load_processing_rules(arguments.rules.as_deref())?, json)?;
     Ok(exit)
 }
 
@@ -453,7 +467,7 @@ fn run_due(arguments: &RunDueArguments, json: bool) -> Result<Exit, Failure> {
 /// whether anything was rejected or skipped, and the next day on which something is due. A file that is
 /// stored on another machine or cannot be resumed is reported and skipped, so it does not block the others.
 pub(crate) fn run_files(
-    bank: &Bank,
+    bank: &LedgerWithPaymentFiles,
     rules: &LoadedRules,
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {

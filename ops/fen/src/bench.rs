@@ -92,10 +92,10 @@ pub(crate) struct Arguments {
     balance_limits: bool,
     /// The user-data fields and the code of transfers [default: filled].
     #[arg(long, value_enum)]
-    fields: Option<FieldsName>,
+    fields: Option<TransferFieldsMode>,
     /// The clients' connections to servers [default: own; shared with more than 256 clients].
     #[arg(long, value_enum)]
-    connections: Option<ConnectionsName>,
+    connections: Option<ConnectionSharing>,
     /// With `day-end`: all loans fall due on one day. That day and the one before it are measured.
     #[arg(long)]
     all_due: bool,
@@ -134,13 +134,13 @@ pub(crate) struct Arguments {
     rate: Option<f64>,
     /// With `batch`: the kind of payment file.
     #[arg(long, value_enum, default_value = "csv")]
-    kind: KindName,
+    kind: PaymentFileKind,
     /// Transfer ids: rising with time, or random.
     #[arg(long, value_enum, default_value = "time")]
-    ids: IdsName,
+    ids: TransferIdScheme,
     /// How accounts are chosen: evenly, or some far more often than others.
     #[arg(long, value_enum, default_value = "uniform")]
-    hot: HotName,
+    hot: AccountSelectionMode,
     /// The percentage of transfers between two shards [default: as accounts are chosen].
     #[arg(long, value_name = "PERCENT", conflicts_with = "endpoint")]
     crossing: Option<u8>,
@@ -167,13 +167,13 @@ pub(crate) struct Arguments {
     report: Option<PathBuf>,
     /// Run as one process of a multi-process scenario.
     #[arg(long, value_enum, hide = true)]
-    part: Option<RoleName>,
+    part: Option<BenchProcessRole>,
     #[command(flatten)]
     scale: scale::ScaleArgs,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum FieldsName {
+enum TransferFieldsMode {
     /// Random values, as in TigerBeetle's benchmark.
     Filled,
     /// Zero user data and a constant code: the cheapest case.
@@ -181,7 +181,7 @@ enum FieldsName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum ConnectionsName {
+enum ConnectionSharing {
     /// One connection for each client.
     Own,
     /// Four connections for all clients, whose small requests are merged.
@@ -210,7 +210,7 @@ enum ScenarioName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum KindName {
+enum PaymentFileKind {
     /// Loan disbursements, as CSV.
     Csv,
     /// Loan disbursements, as pain.001.
@@ -224,19 +224,19 @@ enum KindName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum IdsName {
+enum TransferIdScheme {
     Time,
     Random,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum HotName {
+enum AccountSelectionMode {
     Uniform,
     Zipf,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum RoleName {
+enum BenchProcessRole {
     Load,
     Reopen,
     Client,
@@ -288,9 +288,13 @@ impl Arguments {
             own_connections: self
                 .connections
                 .map_or(defaults.own_connections && all_clients <= OWN_CONNECTIONS_MAX, |name| {
-                    name == ConnectionsName::Own
+                    name == ConnectionSharing::Own
                 }),
-            fields: if self.fields == Some(FieldsName::Zero) { RecordFields::Zero } else { defaults.fields },
+            fields: if self.fields == Some(TransferFieldsMode::Zero) {
+                RecordFields::Zero
+            } else {
+                defaults.fields
+            },
             all_due: self.all_due,
             balances: if self.balance_limits { BalanceRule::OverdraftLimit } else { BalanceRule::Unlimited },
             replicas: self.replicas.unwrap_or(defaults.replicas),
@@ -302,22 +306,22 @@ impl Arguments {
             clients: self.clients.unwrap_or(defaults.clients),
             in_flight: self.under_way.unwrap_or(defaults.in_flight),
             ids: match self.ids {
-                IdsName::Time => IdScheme::Time,
-                IdsName::Random => IdScheme::Random,
+                TransferIdScheme::Time => IdScheme::Time,
+                TransferIdScheme::Random => IdScheme::Random,
             },
             hot: match self.hot {
-                HotName::Uniform => AccountDistribution::Uniform,
-                HotName::Zipf => AccountDistribution::Zipf,
+                AccountSelectionMode::Uniform => AccountDistribution::Uniform,
+                AccountSelectionMode::Zipf => AccountDistribution::Zipf,
             },
             processes: self.processes,
             cross_shard_percent: self.crossing,
             rejected_percent: self.refused,
             rate,
             file: match self.kind {
-                KindName::Csv => FileKind::Csv,
-                KindName::CreditTransfer => FileKind::CreditTransfer,
-                KindName::Collection => FileKind::Collection,
-                KindName::DirectDebit => FileKind::DirectDebit,
+                PaymentFileKind::Csv => FileKind::Csv,
+                PaymentFileKind::CreditTransfer => FileKind::CreditTransfer,
+                PaymentFileKind::Collection => FileKind::Collection,
+                PaymentFileKind::DirectDebit => FileKind::DirectDebit,
             },
             duration_max: self.seconds.map(Duration::from_secs),
             seed: self.seed,
@@ -342,7 +346,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::usage(format!("{}: only `compare` reads reports", path.display()))
             .help("fen bench compare FIRST.json SECOND.json"));
     }
-    if arguments.part == Some(RoleName::Client) {
+    if arguments.part == Some(BenchProcessRole::Client) {
         return clients::run_client(&client_of).map(|()| Exit::Done).map_err(|error| failure(&error));
     }
     if arguments.scenario == ScenarioName::Aging {
@@ -361,7 +365,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let plan = arguments.plan()?;
     if let (Some(part), Some(data)) = (arguments.part, &arguments.data) {
-        let part = if part == RoleName::Load { RestartRole::Load } else { RestartRole::Reopen };
+        let part = if part == BenchProcessRole::Load { RestartRole::Load } else { RestartRole::Reopen };
         return restart::run_role(part, &plan, data).map(|()| Exit::Done).map_err(|error| failure(&error));
     }
     let bar = StepProgress::default();
@@ -373,7 +377,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     bar.end();
     let report = report.map_err(|error| failure(&error))?;
     write_page(arguments.report.as_deref(), || html::page(&report))?;
-    print_stdout(&text(&report, json)?)?;
+    print_stdout(&format_report(&report, json)?)?;
     Ok(if report.verified { Exit::Done } else { Exit::Rejected })
 }
 
@@ -397,7 +401,7 @@ fn compare_two(arguments: &Arguments) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn text(report: &RunReport, json: bool) -> Result<String, Failure> {
+fn format_report(report: &RunReport, json: bool) -> Result<String, Failure> {
     if !json {
         return Ok(report.to_string());
     }
@@ -453,7 +457,7 @@ impl StepProgress {
 impl ProgressWatch for StepProgress {
     fn step(&self, name: &'static str, total: u64) {
         self.end();
-        *self.bar() = Some(progress::items(name, total));
+        *self.bar() = Some(progress::items_bar(name, total));
     }
 
     fn done(&self, count: u64) {

@@ -35,7 +35,7 @@ pub(crate) enum LedgerLocation<'a> {
 
 /// Connects to a cluster with the given request timeout.
 pub(crate) fn cluster_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Result<Network, Failure> {
-    network(reach, &reach.options_with_timeout(timeout)?)
+    connect_with_options(reach, &reach.options_with_timeout(timeout)?)
 }
 
 /// Like [`cluster_with_timeout`], but account lookups show one point in time across shards.
@@ -52,7 +52,7 @@ pub(crate) fn cluster_with_snapshot_reads(
     Network::reach(1, connect).map_err(crate::connect::failure)
 }
 
-fn network(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
+fn connect_with_options(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Failure> {
     let connect = || reach.connect(options.clone()).map(|client| client.with_stale_callback(warn_stale));
     Network::reach(1, connect).map_err(crate::connect::failure)
 }
@@ -67,13 +67,13 @@ fn warn_stale(age: Duration) {
 }
 
 /// Connects to a cluster for potentially slow queries.
-pub(crate) fn cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
+pub(crate) fn connect_to_cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
     cluster_with_timeout(reach, REQUEST_TIMEOUT)
 }
 
 /// Connects to a cluster for a long job of many commands that must survive leader changes.
 pub(crate) fn cluster_for_long_work(reach: &ClusterArgs) -> Result<Network, Failure> {
-    network(reach, &reach.options_for_long_work()?)
+    connect_with_options(reach, &reach.options_for_long_work()?)
 }
 
 /// For commands whose ledger is optional, once one is specified.
@@ -84,7 +84,7 @@ impl From<Address> for LedgerArguments {
 }
 
 /// Returns the connection settings for the specified cluster.
-pub(crate) fn reach(address: &Address) -> ClusterArgs {
+pub(crate) fn cluster_args(address: &Address) -> ClusterArgs {
     ClusterArgs::new(address.endpoint.clone(), address.certificates.clone())
 }
 
@@ -98,7 +98,7 @@ impl LedgerArguments {
     pub(crate) fn location(&self) -> LedgerLocation<'_> {
         match &self.address.data {
             Some(directory) => LedgerLocation::Directory(directory),
-            None => LedgerLocation::Cluster(reach(&self.address)),
+            None => LedgerLocation::Cluster(cluster_args(&self.address)),
         }
     }
 
@@ -118,7 +118,7 @@ impl LedgerArguments {
     pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
         Ok(match self.location() {
             LedgerLocation::Directory(directory) => Arc::new(open_existing(directory)?),
-            LedgerLocation::Cluster(reach) => Arc::new(cluster(&reach)?),
+            LedgerLocation::Cluster(reach) => Arc::new(connect_to_cluster(&reach)?),
         })
     }
 

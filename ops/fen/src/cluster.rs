@@ -39,35 +39,35 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum Command {
-    Prepare(prepare::Prepare),
-    Init(Init),
-    Status(Status),
-    Locate(locate::Locate),
-    Ready(ready::Ready),
-    DebugBundle(debug_bundle::DebugBundle),
-    AddNode(AddNode),
-    ReplaceNode(ReplaceNode),
-    Drain(Drain),
-    Restart(Restart),
-    RemoveNode(RemoveNode),
-    MoveNode(MoveNode),
-    MoveReplica(MoveReplica),
-    Rebalance(rebalance::Rebalance),
-    AddShard(AddShard),
-    CancelSplit(split::CancelSplit),
-    TransferLeader(TransferLeader),
-    Upgrade(Upgrade),
-    Issue(certificates::Issue),
-    Revoke(certificates::Revoke),
-    Backup(backup::Backup),
-    Restore(backup::Restore),
-    Seed(seed::Seed),
-    Archive(archive::Archive),
-    RecoverShard(recover_shard::RecoverShard),
-    Follow(sites::Follow),
-    Promote(sites::promote::Promote),
-    Fence(sites::fence::Fence),
-    Switchover(sites::switchover::Switchover),
+    Prepare(prepare::PrepareClusterArguments),
+    Init(InitClusterArguments),
+    Status(ClusterStatusArguments),
+    Locate(locate::LocateArguments),
+    Ready(ready::ReadinessArguments),
+    DebugBundle(debug_bundle::DebugBundleArguments),
+    AddNode(AddNodeArguments),
+    ReplaceNode(ReplaceNodeArguments),
+    Drain(DrainNodeArguments),
+    Restart(RestartNodesArguments),
+    RemoveNode(RemoveNodeArguments),
+    MoveNode(MoveNodeArguments),
+    MoveReplica(MoveReplicaArguments),
+    Rebalance(rebalance::RebalanceArguments),
+    AddShard(AddShardArguments),
+    CancelSplit(split::CancelSplitArguments),
+    TransferLeader(TransferLeaderArguments),
+    Upgrade(UpgradeClusterArguments),
+    Issue(certificates::IssueCertificateArguments),
+    Revoke(certificates::RevokeCertificateArguments),
+    Backup(backup::ClusterBackupArguments),
+    Restore(backup::ClusterRestoreArguments),
+    Seed(seed::SeedArguments),
+    Archive(archive::LogArchiveArguments),
+    RecoverShard(recover_shard::RecoverShardArguments),
+    Follow(sites::FollowArguments),
+    Promote(sites::promote::PromoteStandbyArguments),
+    Fence(sites::fence::FenceSiteArguments),
+    Switchover(sites::switchover::SwitchoverArguments),
 }
 
 /// Create a cluster from running nodes. Safe to repeat.
@@ -76,7 +76,7 @@ enum Command {
   fen cluster init --shards 1 node-1.toml node-2.toml node-3.toml
 
 With five nodes and --replicas 5, each shard survives the loss of any two nodes, such as one site in a 2-2-1 layout over three sites.")]
-struct Init {
+struct InitClusterArguments {
     /// How many shards. More can be added later.
     #[arg(long, default_value_t = 1)]
     shards: u32,
@@ -95,7 +95,7 @@ struct Init {
 
 Every shard commits a test entry, so `all is well` means that payments work now.
 Exit codes: 0 all is well, 1 something needs attention.")]
-struct Status {
+struct ClusterStatusArguments {
     #[command(flatten)]
     reach: ClusterArgs,
 }
@@ -107,7 +107,7 @@ struct Status {
   fen cluster add-node node-4.toml --endpoint 127.0.0.1:7001
 
 The cluster finishes the change even if the command is interrupted. The command can be repeated.")]
-struct AddNode {
+struct AddNodeArguments {
     /// The new node's configuration file, with the cluster's id and a node id that was never used.
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
@@ -122,7 +122,7 @@ struct AddNode {
   fen cluster replace-node --lost 2 node-4.toml --endpoint 127.0.0.1:7001
 
 Never start the lost node again, and never use its id again: without its disk it could vote twice.")]
-struct ReplaceNode {
+struct ReplaceNodeArguments {
     /// The lost node's id.
     #[arg(long)]
     lost: u64,
@@ -140,7 +140,7 @@ struct ReplaceNode {
   systemctl stop fen
 
 This way no payment has to wait for an election. The node keeps its data and rejoins when it is started again.")]
-struct Drain {
+struct DrainNodeArguments {
     /// The node's id.
     #[arg(long)]
     node: u64,
@@ -155,7 +155,7 @@ struct Drain {
 
 Each node in turn transfers its leaderships, stops, starts with the currently installed binary and catches up. If the cluster becomes
 unhealthy, the remaining nodes are not restarted. The command can be repeated.")]
-struct Restart {
+struct RestartNodesArguments {
     /// Only this node.
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
@@ -169,7 +169,7 @@ struct Restart {
   fen cluster remove-node --node 4 --endpoint 127.0.0.1:7001
 
 Keep the node running until the command returns, then stop it. Its id cannot be used again. To replace a lost node, use `fen cluster replace-node`.")]
-struct RemoveNode {
+struct RemoveNodeArguments {
     /// The node's id.
     #[arg(long)]
     node: u64,
@@ -184,7 +184,7 @@ struct RemoveNode {
   fen cluster move-node node-2.toml --endpoint 127.0.0.1:7001
 
 The node must be running at the new address, with its old data.")]
-struct MoveNode {
+struct MoveNodeArguments {
     /// The node's configuration file, with the new addresses.
     #[arg(value_name = "CONFIG")]
     config: PathBuf,
@@ -196,7 +196,7 @@ struct MoveNode {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen cluster move-replica --group 1 --from 1 --to 4 --endpoint 127.0.0.1:7001")]
-struct MoveReplica {
+struct MoveReplicaArguments {
     /// The shard's number.
     #[arg(long)]
     group: u32,
@@ -217,7 +217,7 @@ struct MoveReplica {
 
 While their data is copied, the customers being moved can read but not pay; their clients retry automatically. The cluster finishes the change even
 if the command is interrupted: `fen cluster status` shows progress.")]
-struct AddShard {
+struct AddShardArguments {
     /// The nodes that get its replicas, separated by commas. The first one copies the ledger.
     #[arg(long, value_delimiter = ',', required = true)]
     nodes: Vec<u64>,
@@ -237,7 +237,7 @@ and when all are done:
   fen cluster upgrade --endpoint 127.0.0.1:7001
 
 Before this command you can go back to the older release; afterwards you cannot. ops/runbooks/Upgrade.md explains all steps.")]
-struct Upgrade {
+struct UpgradeClusterArguments {
     /// The version [default: the newest that any node knows].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     to: Option<u16>,
@@ -259,7 +259,7 @@ struct WatchArguments {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen cluster transfer-leader --group 1 --to 2 --endpoint 127.0.0.1:7001 --certificates fen-dev")]
-struct TransferLeader {
+struct TransferLeaderArguments {
     /// The group: 0 is the directory, other numbers are shards.
     #[arg(long)]
     group: u32,
@@ -322,12 +322,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let node = read_node_entry(&move_node.config)?;
             let text = format!("node {} now has the address {}", node.id, node.peer_address);
             // If the moved node is a leader, the others cannot reach it yet, so contact it first.
-            let reach = move_node.watch.reach.preferring(&node.client_address);
+            let reach = move_node.watch.reach.with_preferred_node(&node.client_address);
             let change = async |client: &Client| client.move_node(node).await;
             membership_change::apply_change(&reach, move_node.watch.detach, json, &text, change)?;
         }
         Command::MoveReplica(move_replica) => {
-            let MoveReplica { group, from, to, watch } = move_replica;
+            let MoveReplicaArguments { group, from, to, watch } = move_replica;
             let text = format!("shard {group} has moved from node {from} to node {to}");
             let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
             membership_change::apply_change(&watch.reach, watch.detach, json, &text, change)?;
@@ -408,5 +408,5 @@ async fn bootstrap(
 
 /// Reads a node's id and advertised addresses from its configuration.
 fn read_node_entry(file: &Path) -> Result<wire::Node, Failure> {
-    fen_cluster::config::entry_of(file).map_err(|error| Failure::usage(error.to_string()))
+    fen_cluster::config::read_node_entry(file).map_err(|error| Failure::usage(error.to_string()))
 }

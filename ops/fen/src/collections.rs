@@ -18,18 +18,18 @@ use clap::{Args, Subcommand};
   fen collections quality --by branch --as-of 2026-03-31 --data ./books")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Action,
+    act: CollectionsCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
-    List(lists::List),
-    Due(lists::DueSoon),
-    Show(case::Show),
-    Assign(case::Assign),
-    Note(case::Note),
-    Promise(case::Promise),
-    Remind(lists::Remind),
+enum CollectionsCommand {
+    List(lists::WorkListArguments),
+    Due(lists::DueSoonArguments),
+    Show(case::ShowCaseArguments),
+    Assign(case::AssignCaseArguments),
+    Note(case::CaseNoteArguments),
+    Promise(case::PaymentPromiseArguments),
+    Remind(lists::RemindArguments),
     /// Show PAR 30, PAR 90, the collection rate and the flows, now or at past month-ends.
     #[command(after_help = "Examples:
   fen collections quality --by officer --data ./books
@@ -45,21 +45,21 @@ principal and interest received in a month, as a share of what fell due in it fo
     /// Show arrears and write-offs of each month's new loans, by months on book.
     #[command(after_help = "Examples:
   fen collections vintages --by product --data ./books")]
-    Vintages(reports::Breakdown),
+    Vintages(reports::BreakdownArguments),
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Action::List(arguments) => lists::list(arguments, json),
-        Action::Due(arguments) => lists::due(arguments, json),
-        Action::Show(arguments) => case::show(arguments, json),
-        Action::Assign(arguments) => case::assign(arguments, json),
-        Action::Note(arguments) => case::note(arguments, json),
-        Action::Promise(arguments) => case::promise(arguments, json),
-        Action::Remind(arguments) => lists::remind(arguments, json),
-        Action::Quality(arguments) => reports::quality(arguments, json),
-        Action::RollRates(arguments) => reports::roll_rates(arguments, json),
-        Action::Vintages(arguments) => reports::vintages(arguments, json),
+        CollectionsCommand::List(arguments) => lists::list(arguments, json),
+        CollectionsCommand::Due(arguments) => lists::due(arguments, json),
+        CollectionsCommand::Show(arguments) => case::show(arguments, json),
+        CollectionsCommand::Assign(arguments) => case::assign(arguments, json),
+        CollectionsCommand::Note(arguments) => case::note(arguments, json),
+        CollectionsCommand::Promise(arguments) => case::promise(arguments, json),
+        CollectionsCommand::Remind(arguments) => lists::remind(arguments, json),
+        CollectionsCommand::Quality(arguments) => reports::run_quality_report(arguments, json),
+        CollectionsCommand::RollRates(arguments) => reports::roll_rates(arguments, json),
+        CollectionsCommand::Vintages(arguments) => reports::vintages(arguments, json),
     }
 }

@@ -76,7 +76,7 @@ impl ClusterArgs {
     }
 
     /// Returns options for the same cluster, with an additional node that is tried first.
-    pub(crate) fn preferring(&self, address: &str) -> Self {
+    pub(crate) fn with_preferred_node(&self, address: &str) -> Self {
         let endpoint = std::iter::once(address.to_owned()).chain(self.endpoint.iter().cloned()).collect();
         Self { endpoint, certificates: self.certificates.clone() }
     }
@@ -88,7 +88,7 @@ impl ClusterArgs {
 
     /// Creates a client that authenticates with its certificate only, even if a token was given.
     pub(crate) fn client_without_token(&self) -> Result<Client, Failure> {
-        let security = self.certificates.as_deref().map(|dir| security(dir, false)).transpose();
+        let security = self.certificates.as_deref().map(|dir| load_tls_settings(dir, false)).transpose();
         let security = security.map_err(Failure::unreachable)?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
         Client::new(&self.endpoint, options).map_err(failure)
@@ -120,7 +120,7 @@ impl ClusterArgs {
     /// Creates a client for one node with a short timeout, to check quickly whether it responds.
     pub(crate) fn probe_client(&self, address: &str) -> Result<Client, ClientError> {
         let token = token()?;
-        let security = self.certificates.as_deref().map(|dir| security(dir, token.is_some()));
+        let security = self.certificates.as_deref().map(|dir| load_tls_settings(dir, token.is_some()));
         let security = security.transpose().map_err(ClientError::Setup)?;
         let options = ClientOptions { patience: PROBE_TIMEOUT, attempt: PROBE_TIMEOUT, security };
         Client::with_token(token, &[address.to_owned()], options)
@@ -141,7 +141,7 @@ impl ClusterArgs {
 }
 
 /// Loads the TLS settings. A caller with a token needs no client certificate.
-fn security(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
+fn load_tls_settings(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
     if has_token {
         ClientSecurity::for_token(dir, fen_net::NODES_NAME)
     } else {
@@ -151,7 +151,7 @@ fn security(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
 
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     let has_token = token().map_err(failure)?.is_some();
-    security(dir, has_token).map_err(|reason| {
+    load_tls_settings(dir, has_token).map_err(|reason| {
         Failure::unreachable(reason).help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
     })
 }

@@ -6,7 +6,7 @@ use crate::connect::{ClusterArgs, block_on};
 use crate::errors::open_existing;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::Client;
 use fen_console::{Embedded, Logins};
 use fen_customers::CustomerStore;
@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 /// Requests a login link to a cluster's console for the holder of the client certificate.
 pub(crate) async fn login_link(client: &Client) -> Result<String, Failure> {
-    let AccessReply::Link { url } = send_request(client, &Request::Link).await? else {
+    let AccessReply::Link { url } = send_request(client, &AccessControlRequest::Link).await? else {
         return Err(unexpected_reply());
     };
     Ok(url)

@@ -7,10 +7,10 @@ mod file;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::loan::{LoanResponse, format_price};
 use crate::microfinance::takings::describe_all;
-use crate::order::{agree, amount};
+use crate::order::{change_agreement, parse_amount};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -18,10 +18,10 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::{AccountId, Amount, LedgerCode};
 use fen_connection::{Connection, report_query};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
-use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
+use fen_json::agreement_reply::{AgreementsResponse, CustomerLimitsResponse, DepositResponse, HoldResponse};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::reply::JsonResponse as _;
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_ledger::Account;
 use fen_terms::Currency;
 use fen_workflows::{customer, input, takings};
@@ -48,30 +48,30 @@ are shown once drawn.
 Exit codes: 0 the customer has an account or a name, 1 neither.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Action>,
+    act: Option<CustomerCommand>,
     /// The customer's number, or one of the customer's accounts.
-    #[arg(value_name = "CUSTOMER", required = true, value_parser = id)]
+    #[arg(value_name = "CUSTOMER", required = true, value_parser = parse_id_or_iban)]
     customer: Option<u128>,
     #[command(flatten)]
     details: file::DetailOptions,
     #[command(flatten)]
-    changes: Changes,
+    changes: CustomerChangeArguments,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
-    Backup(file::Backup),
-    Erase(file::Erase),
-    Find(file::Find),
-    Import(file::Import),
-    Restore(file::Restore),
+enum CustomerCommand {
+    Backup(file::CustomerBackupArguments),
+    Erase(file::EraseCustomerArguments),
+    Find(file::FindCustomerArguments),
+    Import(file::ImportCustomersArguments),
+    Restore(file::CustomerRestoreArguments),
 }
 
 /// Changes to a customer's record; `none` removes a limit.
 #[derive(Args, Debug)]
-struct Changes {
+struct CustomerChangeArguments {
     /// The status: active; blocked or deceased (can be paid but not pay); closed (neither).
     #[arg(long, value_name = "STATE", value_parser = ["active", "blocked", "deceased", "closed"])]
     state: Option<String>,
@@ -97,11 +97,11 @@ struct Changes {
     #[arg(long, value_name = "true|false")]
     shares_facts: Option<bool>,
     /// The customer's number in the bank's other systems.
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     reference: Option<u128>,
 }
 
-impl Changes {
+impl CustomerChangeArguments {
     /// Returns the specified limits: per day, per year, on the balance and on debt.
     fn limits(&self) -> [Option<&str>; 4] {
         [&self.day_max, &self.year_max, &self.balance_max, &self.owed_max].map(Option::as_deref)
@@ -123,7 +123,7 @@ impl Changes {
     /// Returns the record with the changes applied, or `None` if nothing changes.
     fn apply_to(
         &self,
-        current: Option<&CustomerResponse>,
+        current: Option<&CustomerLimitsResponse>,
         accounts: &[Account],
     ) -> Result<Option<CustomerRecord>, Failure> {
         if self.is_empty() {
@@ -155,7 +155,7 @@ impl Changes {
         for (limit, text) in limits.into_iter().zip(self.limits()) {
             match text {
                 Some("none") => *limit = None,
-                Some(text) => *limit = Some(Amount::new(amount(text, record.ledger.get())?)),
+                Some(text) => *limit = Some(Amount::new(parse_amount(text, record.ledger.get())?)),
                 None => {}
             }
         }
@@ -166,13 +166,13 @@ impl Changes {
 fn parse_state(name: &str) -> Result<CustomerState, Failure> {
     CustomerState::from_name(name).ok_or_else(|| {
         let known: Vec<&str> = CustomerState::ALL.iter().map(|state| state.name()).collect();
-        input::invalid("state", format!("must be one of {}", known.join(", "))).into()
+        input::field_error("state", format!("must be one of {}", known.join(", "))).into()
     })
 }
 
 /// Returns the stored record, or an active customer without limits if there is none.
-fn to_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failure> {
-    let limit = |field: fn(&CustomerResponse) -> Option<Minor<u128>>| {
+fn to_record(current: Option<&CustomerLimitsResponse>) -> Result<CustomerRecord, Failure> {
+    let limit = |field: fn(&CustomerLimitsResponse) -> Option<MinorUnits<u128>>| {
         current.and_then(field).map(|minor| Amount::new(minor.0))
     };
     Ok(CustomerRecord {
@@ -184,12 +184,14 @@ fn to_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failu
         balance_max: limit(|current| current.balance_max),
         owed_max: limit(|current| current.owed_max),
         shares_facts: current.is_some_and(|current| current.shares_facts),
-        reference: current.map_or(Ok(0), |current| id(&current.reference)).map_err(Failure::unreachable)?,
+        reference: current
+            .map_or(Ok(0), |current| parse_id_or_iban(&current.reference))
+            .map_err(Failure::unreachable)?,
     })
 }
 
 /// Returns the customer file of a ledger, which must already be open.
-pub(crate) fn file_of(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
+pub(crate) fn customer_file_of_ledger(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
     file::open_customer_file(books)
 }
 
@@ -201,7 +203,7 @@ fn account_agreements(
     Ok(connection.run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
 
-fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
+fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerLimitsResponse> {
     agreed.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
 }
 
@@ -212,7 +214,11 @@ fn store_record(
     record: &CustomerRecord,
 ) -> Result<(), Failure> {
     for account in accounts {
-        agree(connection, account.id.get(), AgreementAction::SetCustomer(Box::new(record.clone())))?;
+        change_agreement(
+            connection,
+            account.id.get(),
+            AgreementAction::SetCustomer(Box::new(record.clone())),
+        )?;
     }
     Ok(())
 }
@@ -220,15 +226,15 @@ fn store_record(
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(Action::Backup(options)) => return file::backup(options, json),
-        Some(Action::Erase(options)) => return file::erase(options, json),
-        Some(Action::Find(options)) => return file::find(options, json),
-        Some(Action::Import(options)) => return file::import(options, json),
-        Some(Action::Restore(options)) => return file::restore(options, json),
+        Some(CustomerCommand::Backup(options)) => return file::backup(options, json),
+        Some(CustomerCommand::Erase(options)) => return file::erase(options, json),
+        Some(CustomerCommand::Find(options)) => return file::find(options, json),
+        Some(CustomerCommand::Import(options)) => return file::import(options, json),
+        Some(CustomerCommand::Restore(options)) => return file::restore(options, json),
         None => {}
     }
     let connection = arguments.books.open()?;
-    let customer = customer::of(arguments.customer.unwrap_or_default());
+    let customer = customer::customer_number(arguments.customer.unwrap_or_default());
     let accounts = customer::accounts(connection.as_ref(), customer)?;
     let customer_file = file::open_customer_file(&arguments.books)?;
     if let Some(specified) = arguments.details.specified() {
@@ -244,8 +250,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(record) = arguments.changes.apply_to(record_of(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
-            if let Some(unsettled_item) = customer::unsettled(connection.as_ref(), &accounts)? {
-                return Err(file::unsettled(&unsettled_item).help(text!("cli-customer-settle-balance-first")));
+            if let Some(unsettled_item) =
+                customer::first_unsettled_obligation(connection.as_ref(), &accounts)?
+            {
+                return Err(
+                    file::unsettled_failure(&unsettled_item).help(text!("cli-customer-settle-balance-first"))
+                );
             }
         }
         store_record(connection.as_ref(), &accounts, &record)?;
@@ -261,7 +271,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
     let (takings_loans, details) =
-        (takings::of_accounts(connection.as_ref(), &ids)?, details.unwrap_or_default());
+        (takings::takings_loans_of_accounts(connection.as_ref(), &ids)?, details.unwrap_or_default());
     let report = CustomerReport { customer, details, accounts, rules, deposits, loans, takings_loans };
     print_stdout(&if json { report.to_json()? } else { report.to_text() })?;
     Ok(Exit::Done)
@@ -314,7 +324,7 @@ impl CustomerReport {
     }
 
     /// Formats the customer's contact details. Empty if there are none.
-    fn contacts(&self) -> String {
+    fn format_contacts(&self) -> String {
         let fields = DetailField::ALL.into_iter().skip(1);
         let present =
             fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
@@ -329,10 +339,10 @@ impl CustomerReport {
     }
 
     /// Formats the customer's status and limits. Empty if there is no record.
-    fn record(&self) -> String {
+    fn format_status_and_limits(&self) -> String {
         let Some(record) = record_of(&self.rules) else { return String::new() };
         let ledger = record.ledger;
-        let money = |minor: Option<Minor<u128>>| {
+        let money = |minor: Option<MinorUnits<u128>>| {
             Some(format!("{} {}", print::unsigned_money(ledger, minor?.0), print::currency(ledger)))
         };
         let fields = [
@@ -373,7 +383,7 @@ impl CustomerReport {
             let account = self.accounts.iter().find(|account| account.id.to_string() == deposit.account_id);
             let ledger = account.map_or(0, |account| account.ledger.get());
             vec![
-                account.map_or_else(String::new, |account| print::id(account.id.get())),
+                account.map_or_else(String::new, |account| print::format_id(account.id.get())),
                 deposit.product_id.clone(),
                 deposit.matures_on.clone().unwrap_or_default(),
                 print::money(ledger, deposit.earning.0),
@@ -396,9 +406,9 @@ impl CustomerReport {
         let rows = accounts.iter().zip(&self.rules).map(|(account, rules)| {
             let ledger = account.ledger.get();
             vec![
-                print::id(account.id.get()),
+                print::format_id(account.id.get()),
                 print::currency(ledger),
-                print::balance(account),
+                print::format_balance(account),
                 print::unsigned_money(ledger, account.debits_pending.get()),
                 rules.as_ref().map_or_else(String::new, |agreed| format_holds(agreed, ledger)),
             ]
@@ -411,8 +421,8 @@ impl CustomerReport {
         };
         let mut out = translate_line!("cli-customer-customer-customer-name", customer, name)
             + "\n"
-            + &self.contacts()
-            + &self.record()
+            + &self.format_contacts()
+            + &self.format_status_and_limits()
             + &print::table(&columns, rows)
             + &self.deposits();
         if !self.takings_loans.is_empty() {
@@ -441,7 +451,7 @@ impl CustomerReport {
             let next =
                 loan.instalments.iter().find(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0);
             rows.push(vec![
-                id(&loan.id).map_or_else(|_| loan.id.clone(), print::id),
+                parse_id_or_iban(&loan.id).map_or_else(|_| loan.id.clone(), print::format_id),
                 loan.product_id.clone(),
                 i18n::display_name(&loan.state),
                 format_price(loan).unwrap_or_default(),

@@ -1,19 +1,19 @@
 //! `fen day-end`: closes business days in chunks, and shows the last closed day.
 
-use crate::batch::{self, Bank, BatchLocation, run_files};
+use crate::batch::{self, BatchLocation, LedgerWithPaymentFiles, run_files};
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::day;
+use crate::ids::parse_day;
 use crate::progress;
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::loan::day_end::{DAYS_AT_ONCE_MAX, DayEndReply};
 use fen_book::loan::status::LoanStatus;
 use fen_json::report;
-use fen_json::report::date;
+use fen_json::report::format_business_date;
 use fen_ledger::reports::DayEndStatus;
 use fen_terms::Day;
 use fen_workflows::day_end::close_days;
@@ -36,18 +36,18 @@ It can be interrupted and repeated. A closed day cannot be reopened: on a termin
 Exit codes: 0 closed, 1 cannot be closed (already closed, or too far ahead), 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Action,
+    act: DayEndCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum DayEndCommand {
     /// Close the business date, or all days up to one
     #[command(after_help = "Examples:
   fen day-end run --data ./books
   fen day-end run --through 2026-03-31 --data ./books")]
     Run {
         /// The last day to close [default: the business date].
-        #[arg(long, value_name = "DATE", value_parser = day)]
+        #[arg(long, value_name = "DATE", value_parser = parse_day)]
         through: Option<Day>,
         #[command(flatten)]
         books: LedgerArguments,
@@ -78,14 +78,14 @@ struct RunJson<'a> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Action::Run { through, books, files, rules } => {
-            let rules = batch::rules(rules.as_deref())?;
+        DayEndCommand::Run { through, books, files, rules } => {
+            let rules = batch::load_processing_rules(rules.as_deref())?;
             let location = BatchLocation::from(books.clone()).with_files(files.clone());
             // With an explicit date, this may be the first command on a new ledger.
             let bank = if through.is_some() { location.open() } else { location.open_existing() };
-            close(&bank?, &rules, *through, json)
+            close_business_days(&bank?, &rules, *through, json)
         }
-        Action::Status { books } => {
+        DayEndCommand::Status { books } => {
             let status = books.open()?.day_end_status()?;
             print_stdout(&if json {
                 report::day_end_status(&status) + "\n"
@@ -97,7 +97,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> Result<Exit, Failure> {
+fn close_business_days(
+    bank: &LedgerWithPaymentFiles,
+    rules: &LoadedRules,
+    through: Option<Day>,
+    json: bool,
+) -> Result<Exit, Failure> {
     let status = bank.books.day_end_status()?;
     let through = match (through, status.business_date) {
         (Some(day), _) if day.number() <= 0 => {
@@ -112,7 +117,7 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
         }
     };
     if confirm::is_interactive()
-        && let Some(question) = question(through, calendar::today())
+        && let Some(question) = confirmation_prompt(through, calendar::today())
         && !confirm::prompt_yes_no(&question)?
     {
         return Err(Failure::rejected(text!("cli-day-end-no-day-was-closed"))
@@ -120,7 +125,7 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
-    let progress = progress::items(text!("cli-day-end-day-end"), days(through) + 1);
+    let progress = progress::items_bar(text!("cli-day-end-day-end"), days(through) + 1);
     let mut totals = (0_u64, 0_u64);
     let files = |_: &mut _| Ok::<_, Failure>(progress.suspend(|| run_files(bank, rules, json))?.1);
     let last = close_days(&*bank.books, through, &mut totals, files, |(loans, chunks), chunk| {
@@ -131,7 +136,7 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     let (loans, chunks) = totals;
     progress.finish_and_clear();
     if json {
-        let business_date = date(last.business_date);
+        let business_date = format_business_date(last.business_date);
         print_stdout(&to_json_line(&RunJson {
             status: last.outcome.status.name(),
             business_date,
@@ -141,12 +146,12 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     } else if is_closed(&last) {
         print_stdout(&translate_line!(
             "cli-day-end-closed-through-changed-business-date-is",
-            through = date(through),
+            through = format_business_date(through),
             loans,
-            business_date = date(last.business_date)
+            business_date = format_business_date(last.business_date)
         ))?;
     } else {
-        return Err(rejection(through, &last));
+        return Err(day_end_failure(through, &last));
     }
     Ok(if is_closed(&last) { Exit::Done } else { Exit::Rejected })
 }
@@ -157,16 +162,21 @@ fn is_closed(chunk: &DayEndReply) -> bool {
 }
 
 /// Returns the confirmation prompt for closing future days, if one is needed.
-fn question(through: BusinessDate, today: BusinessDate) -> Option<String> {
+fn confirmation_prompt(through: BusinessDate, today: BusinessDate) -> Option<String> {
     let ahead = through.get().checked_sub(today.get()).filter(|days| *days > 0)?;
-    Some(translate!("cli-day-end-is-after-today", through = date(through), ahead, today = date(today)))
+    Some(translate!(
+        "cli-day-end-is-after-today",
+        through = format_business_date(through),
+        ahead,
+        today = format_business_date(today)
+    ))
 }
 
 /// Returns the error that explains why a day was not closed.
-fn rejection(through: BusinessDate, last: &DayEndReply) -> Failure {
-    let (day, business_date) = (date(through), date(last.business_date));
+fn day_end_failure(through: BusinessDate, last: &DayEndReply) -> Failure {
+    let (day, business_date) = (format_business_date(through), format_business_date(last.business_date));
     let status = last.outcome.status.name();
-    let status = i18n::rejection(status).unwrap_or(status);
+    let status = i18n::rejection_message(status).unwrap_or(status);
     if last.outcome.status == LoanStatus::DayMustFollowBusinessDate {
         let ahead = through.get() - last.business_date.get();
         return Failure::rejected(translate!(
@@ -187,10 +197,14 @@ fn format_status(status: &DayEndStatus) -> String {
     match (status.business_date, status.last_closed) {
         (None, _) => translate_line!("cli-day-end-there-is-no-business-date-yet"),
         (Some(today), None) => {
-            translate_line!("cli-day-end-business-date-is-first", today = date(today))
+            translate_line!("cli-day-end-business-date-is-first", today = format_business_date(today))
         }
         (Some(today), Some((closed, _))) => {
-            translate_line!("cli-day-end-business-date-is", today = date(today), closed = date(closed))
+            translate_line!(
+                "cli-day-end-business-date-is",
+                today = format_business_date(today),
+                closed = format_business_date(closed)
+            )
         }
     }
 }
@@ -210,10 +224,10 @@ mod tests {
     fn closing_future_days_needs_confirmation() {
         let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
         let today = day("2026-12-20");
-        assert_eq!(question(today, today), None);
+        assert_eq!(confirmation_prompt(today, today), None);
         let first = format_status(&DayEndStatus { business_date: Some(today), last_closed: None });
         assert_eq!(first, "The business date is 2026-12-20, the first day of this ledger.\n");
-        let question = question(day("2035-12-31"), today).unwrap();
+        let question = confirmation_prompt(day("2035-12-31"), today).unwrap();
         assert!(question.starts_with("2035-12-31 is 3298 days after today, 2026-12-20."), "{question}");
     }
 }

@@ -10,7 +10,7 @@ mod output;
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use crate::model::{ErrorJson, file_failure, to_line};
 use clap::Args;
@@ -19,9 +19,9 @@ use fen_credit::{FeatureReader, Scratch, open_policy};
 use fen_export::Address;
 use fen_tabular::TextReader;
 use fen_workflows::credit;
-use fen_workflows::credit::case::{self, Case, LineErrors, ParseContext};
+use fen_workflows::credit::case::{self, CreditApplication, LineErrors, ParseContext};
 use fen_workflows::credit::record::DecisionRecorder;
-use fen_workflows::order::OrderError;
+use fen_workflows::order::CommandError;
 use output::DecisionJson;
 use std::io::{BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -51,7 +51,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
     /// Disburse approved loans at once, under this product.
-    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     disburse: Option<u128>,
     #[command(flatten)]
     books: Address,
@@ -59,7 +59,7 @@ pub(crate) struct Arguments {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let books = books(arguments)?;
+    let books = open_decision_ledger(arguments)?;
     let line_decider = LineDecider::open(&arguments.policy, books.as_deref(), arguments.disburse, json)?;
     line_decider.check_disbursable()?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
@@ -67,7 +67,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let case_context =
         ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
     for_each_line(&mut |line, number| {
-        let case = line.and_then(|line| case::read(line, number, &mut reader, &case_context));
+        let case = line.and_then(|line| case::parse_application(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match line_decider.credit.missing_field(&case) {
             Some((field, reason)) => Err(LineErrors::new(number, field, reason)),
             None => Ok(case),
@@ -90,14 +90,14 @@ pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> R
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
     let case_context =
         ParseContext { policy: line_decider.credit.decider().policy(), decided_at: &|_| now() };
-    let case = case::read(line.as_bytes(), 1, &mut reader, &case_context);
+    let case = case::parse_application(line.as_bytes(), 1, &mut reader, &case_context);
     let case = case.map_err(|errors| Failure::rejected(errors.to_message()))?;
     let output_text = line_decider.decide_case(&case, 1, &mut Scratch::default())?;
     Ok(output_text.map_err(|errors| Failure::rejected(errors.to_message()))?.0)
 }
 
 /// Opens the ledger in which decisions are recorded, if one is specified.
-fn books(arguments: &Arguments) -> Result<Option<Arc<dyn Connection>>, Failure> {
+fn open_decision_ledger(arguments: &Arguments) -> Result<Option<Arc<dyn Connection>>, Failure> {
     let at = LedgerArguments::from(arguments.books.clone());
     match (arguments.books.is_missing(), arguments.disburse) {
         (true, None) => Ok(None),
@@ -174,20 +174,20 @@ impl<'b> LineDecider<'b> {
         else {
             return Ok(());
         };
-        disburse::check(books, product, self.credit.decider())
+        disburse::check_disbursement_product(books, product, self.credit.decider())
     }
 
     /// Returns the output for a case and whether its decision was fully carried out, or the reason why the
     /// ledger rejected it entirely.
     fn decide_case(
         &self,
-        case: &Case,
+        case: &CreditApplication,
         number: u64,
         scratch: &mut Scratch,
     ) -> Result<Result<(String, bool), LineErrors>, Failure> {
         let (decision, recorded) = match self.credit.decide(case, scratch) {
             Ok(decided) => decided,
-            Err(OrderError::Books(ConnectionError::Rejected(rejected))) => {
+            Err(CommandError::Books(ConnectionError::Rejected(rejected))) => {
                 return Ok(Err(LineErrors::new(number, "", rejected.message)));
             }
             Err(error) => return Err(error.into()),

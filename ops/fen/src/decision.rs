@@ -6,13 +6,13 @@
 use crate::books::LedgerArguments;
 use crate::decide::for_each_line;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::model::{ErrorJson, file_failure, to_line};
-use crate::order::{agree, print_outcome};
+use crate::order::{change_agreement, print_outcome};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_credit::{Decider, Decision, FeatureReader, Request, Scratch, open_policy};
-use fen_workflows::credit::case::{Case, LineErrors, ParseContext, read};
+use fen_workflows::credit::case::{CreditApplication, LineErrors, ParseContext, parse_application};
 use fen_workflows::credit::record::{DecisionRecorder, StoredDecision};
 use serde::Serialize;
 use std::cell::RefCell;
@@ -26,14 +26,14 @@ use std::path::PathBuf;
   fen decision withdraw 0192f0a1-0000-7000-8000-000000000001 --account 1001 --data ./books")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: Action,
+    what: DecisionCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
-    Check(Check),
-    Show(Show),
-    Withdraw(Withdraw),
+enum DecisionCommand {
+    Check(CheckDecisionArguments),
+    Show(ShowDecisionArguments),
+    Withdraw(WithdrawDecisionArguments),
 }
 
 /// Decide cases again, and compare with the recorded decisions.
@@ -43,7 +43,7 @@ enum Action {
 
 Needs the same input lines, policy and models that `fen decide` had. Signed records are checked as of the time of the decision.
 Exit codes: 0 every decision is reproduced exactly, 1 otherwise; differences are printed.")]
-struct Check {
+struct CheckDecisionArguments {
     /// The credit policy, in TOML. Its models are in the same directory.
     #[arg(long, value_name = "FILE")]
     policy: PathBuf,
@@ -55,7 +55,7 @@ struct Check {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen decision show A-17 --data ./books")]
-struct Show {
+struct ShowDecisionArguments {
     /// The case's id, as `fen decide` read it.
     case: String,
     #[command(flatten)]
@@ -66,12 +66,12 @@ struct Show {
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen decision withdraw 0192f0a1-0000-7000-8000-000000000001 --account 1001 --data ./books")]
-struct Withdraw {
+struct WithdrawDecisionArguments {
     /// The consent's id, as signed records name it.
-    #[arg(value_parser = id)]
+    #[arg(value_parser = parse_id_or_iban)]
     consent: u128,
     /// One of the customer's accounts.
-    #[arg(long, value_parser = id)]
+    #[arg(long, value_parser = parse_id_or_iban)]
     account: u128,
     #[command(flatten)]
     books: LedgerArguments,
@@ -80,13 +80,13 @@ struct Withdraw {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        Action::Check(arguments) => check(arguments, json),
-        Action::Show(arguments) => show(arguments, json),
-        Action::Withdraw(arguments) => withdraw(arguments, json),
+        DecisionCommand::Check(arguments) => check(arguments, json),
+        DecisionCommand::Show(arguments) => show(arguments, json),
+        DecisionCommand::Withdraw(arguments) => withdraw(arguments, json),
     }
 }
 
-fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
+fn show(arguments: &ShowDecisionArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
     let Some(found) = recorder.find(&arguments.case)? else {
@@ -106,10 +106,10 @@ fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-fn withdraw(arguments: &Withdraw, json: bool) -> Result<Exit, Failure> {
+fn withdraw(arguments: &WithdrawDecisionArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let action = AgreementAction::WithdrawConsent { consent: arguments.consent };
-    let outcome = agree(books.as_ref(), arguments.account, action)?;
+    let outcome = change_agreement(books.as_ref(), arguments.account, action)?;
     print_outcome(&outcome, &[], "The consent is withdrawn: decisions no longer use its records.", json)
 }
 
@@ -123,7 +123,7 @@ struct CheckedJson<'a> {
     hash: String,
 }
 
-fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
+fn check(arguments: &CheckDecisionArguments, json: bool) -> Result<Exit, Failure> {
     let decider = open_policy(&arguments.policy).map_err(|error| file_failure(&arguments.policy, &error))?;
     let books = arguments.books.open()?;
     let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
@@ -140,7 +140,7 @@ fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
     };
     let case_context = ParseContext { policy: decider.policy(), decided_at: &decided_at };
     for_each_line(&mut |line, number| {
-        let case = line.and_then(|line| read(line, number, &mut reader, &case_context));
+        let case = line.and_then(|line| parse_application(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match case.id {
             Some(_) => Ok(case),
             None => Err(LineErrors::new(number, "id", "is missing: the ledger identifies the case by it")),
@@ -160,7 +160,7 @@ fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
 fn reproduce(
     recorder: &DecisionRecorder,
     decider: &Decider,
-    case: &Case,
+    case: &CreditApplication,
     scratch: &mut Scratch,
     json: bool,
 ) -> Result<(String, bool), Failure> {

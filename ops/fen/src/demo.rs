@@ -97,7 +97,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if arguments.keep {
         narrate("\nSimulating a year of a small lender on three new nodes.\n")?;
         let bank_dir = directory.path().join("bank");
-        block_on(keep(sample_bank::start(&bank_dir)?, &bank_dir, json))?;
+        block_on(keep_nodes_running(sample_bank::start(&bank_dir)?, &bank_dir, json))?;
     }
     let passed = tour.verified
         && [tour.lost, tour.doubled, tour.cluster_lost, tour.cluster_doubled].iter().all(|count| *count == 0);
@@ -105,7 +105,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Keeps the nodes running until Ctrl-C, so that the user can open the console link.
-async fn keep(mut cluster: LocalCluster, cluster_dir: &Path, json: bool) -> Result<(), Failure> {
+async fn keep_nodes_running(
+    mut cluster: LocalCluster,
+    cluster_dir: &Path,
+    json: bool,
+) -> Result<(), Failure> {
     let url = console_link(&cluster, Some(cluster_dir)).await?;
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"url": url}))

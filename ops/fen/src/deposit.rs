@@ -3,9 +3,10 @@
 use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::order::{
-    CommandOutcome, account, agree, amount, money, next_step, print_outcome, require_success, to_json_line,
+    CommandOutcome, change_agreement, format_money, next_step, parse_amount, print_outcome, require_account,
+    require_success, to_json_line,
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -16,7 +17,7 @@ use fen_connection::{Connection, report_query};
 use fen_json::agreement_reply::SweepView;
 use fen_json::agreements::product_from_file;
 use fen_json::product_values::read_deposit_product;
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_workflows::input;
 use fen_workflows::order::execute_agreement_command;
 use serde_json::Value;
@@ -39,11 +40,11 @@ amounts in major units; see docs/deposit-terms.md.
 Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Action,
+    act: DepositCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum DepositCommand {
     /// Create deposit products, or new versions of them.
     Product {
         /// The product files, in TOML.
@@ -55,10 +56,10 @@ enum Action {
     /// Start paying interest on an account, from today.
     Open {
         /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         /// The deposit product's id.
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         product: u128,
         /// Renew a term deposit when it matures.
         #[arg(long)]
@@ -72,7 +73,7 @@ enum Action {
     /// Post the interest earned so far, and stop paying interest on an account.
     Close {
         /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         #[command(flatten)]
         books: LedgerArguments,
@@ -80,23 +81,23 @@ enum Action {
     /// Change a transfer's value date. Interest is corrected.
     Value {
         /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         /// The transfer's id, as `fen statement` shows it.
-        #[arg(value_name = "TRANSFER", value_parser = id)]
+        #[arg(value_name = "TRANSFER", value_parser = parse_id_or_iban)]
         transfer: u128,
         /// The new value date.
-        #[arg(long, value_name = "DATE", value_parser = crate::ids::day)]
+        #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day)]
         on: fen_terms::Day,
         #[command(flatten)]
         books: LedgerArguments,
     },
     /// Sweep an account at the end of each day: money above a ceiling goes to savings, and comes back below a floor.
-    Sweep(Sweep),
+    Sweep(SweepArguments),
     /// Reactivate a dormant account, so that it can pay again.
     Reactivate {
         /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         #[command(flatten)]
         books: LedgerArguments,
@@ -106,7 +107,7 @@ enum Action {
     /// Show an account's deposit terms and interest.
     Show {
         /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         #[command(flatten)]
         books: LedgerArguments,
@@ -115,12 +116,12 @@ enum Action {
 
 /// Between two interest-bearing accounts, in one currency and without a term.
 #[derive(Args, Debug)]
-struct Sweep {
+struct SweepArguments {
     /// The account to sweep, such as a current account.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The other account, such as savings.
-    #[arg(long, value_name = "ACCOUNT", value_parser = id, required_unless_present = "end")]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban, required_unless_present = "end")]
     to: Option<u128>,
     /// Move what is above this balance to the other account.
     #[arg(long, value_name = "AMOUNT")]
@@ -135,12 +136,12 @@ struct Sweep {
     books: LedgerArguments,
 }
 
-fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
+fn sweep(request: &SweepArguments, json: bool) -> Result<Exit, Failure> {
     let connection = request.books.open()?;
-    let name = print::id(request.account);
+    let name = print::format_id(request.account);
     let ids = [("account_id", request.account)];
     let Some(to) = request.to else {
-        let outcome = agree(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
+        let outcome = change_agreement(connection.as_ref(), request.account, AgreementAction::EndSweep)?;
         return print_outcome(
             &outcome,
             &ids,
@@ -148,12 +149,12 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
             json,
         );
     };
-    let ledger = account(connection.as_ref(), request.account)?.ledger.get();
-    let parse = |text: Option<&str>| text.map(|text| amount(text, ledger).map(Amount::new)).transpose();
+    let ledger = require_account(connection.as_ref(), request.account)?.ledger.get();
+    let parse = |text: Option<&str>| text.map(|text| parse_amount(text, ledger).map(Amount::new)).transpose();
     let (ceiling, floor) = (parse(request.ceiling.as_deref())?, parse(request.floor.as_deref())?);
     let action = AgreementAction::SetSweep(sweep::Sweep { to: AccountId::new(to), ceiling, floor });
-    let outcome = agree(connection.as_ref(), request.account, action)?;
-    let (sum, to) = (|amount: Amount| money(ledger, amount.get()), print::id(to));
+    let outcome = change_agreement(connection.as_ref(), request.account, action)?;
+    let (sum, to) = (|amount: Amount| format_money(ledger, amount.get()), print::format_id(to));
     let message_parts = [
         ceiling.map(|ceiling| {
             translate!("cli-deposit-balance-above-is-moved-to-account", ceiling = sum(ceiling), account = to)
@@ -178,11 +179,11 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Action::Product { files, books } => put_products(files, books, json),
-        Action::Open { account, product, renew, on, books } => {
+        DepositCommand::Product { files, books } => put_products(files, books, json),
+        DepositCommand::Open { account, product, renew, on, books } => {
             let connection = books.open()?;
             let is_first_day = connection.day_end_status()?.business_date.is_none();
-            let on = on.as_deref().map(|text| input::day("effective_on", text)).transpose()?;
+            let on = on.as_deref().map(|text| input::parse_date("effective_on", text)).transpose()?;
             let order = AgreementOrder {
                 account_id: AccountId::new(*account),
                 effective_on: if on.is_none() && is_first_day {
@@ -193,7 +194,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 act: AgreementAction::OpenDeposit { product_id: *product, renews: *renew },
             };
             let outcome = require_success(execute_agreement_command(connection.as_ref(), order)?)?;
-            let name = print::id(*account);
+            let name = print::format_id(*account);
             let next = next_step(text!("cli-common-to-view-it"), &format!("deposit show {name}"), books);
             print_outcome(
                 &outcome,
@@ -202,10 +203,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 json,
             )
         }
-        Action::Close { account, books } => {
+        DepositCommand::Close { account, books } => {
             let connection = books.open()?;
-            let outcome = agree(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
-            let name = print::id(*account);
+            let outcome = change_agreement(connection.as_ref(), *account, AgreementAction::CloseDeposit)?;
+            let name = print::format_id(*account);
             let next =
                 next_step(text!("cli-deposit-to-see-what-was-posted"), &format!("statement {name}"), books);
             print_outcome(
@@ -215,21 +216,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 json,
             )
         }
-        Action::Value { account, transfer, on, books } => {
+        DepositCommand::Value { account, transfer, on, books } => {
             let connection = books.open()?;
             let outcome = set_value_date(connection.as_ref(), *account, TransferId::new(*transfer), *on)?;
-            let message = translate!("cli-deposit-now-has-value-date", transfer = print::id(*transfer), on);
+            let message =
+                translate!("cli-deposit-now-has-value-date", transfer = print::format_id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
-        Action::Sweep(request) => sweep(request, json),
-        Action::Reactivate { account, books } => {
+        DepositCommand::Sweep(request) => sweep(request, json),
+        DepositCommand::Reactivate { account, books } => {
             let connection = books.open()?;
-            let outcome = agree(connection.as_ref(), *account, AgreementAction::Reactivate)?;
-            let message = translate!("cli-deposit-account-is-active-again", account = print::id(*account));
+            let outcome = change_agreement(connection.as_ref(), *account, AgreementAction::Reactivate)?;
+            let message =
+                translate!("cli-deposit-account-is-active-again", account = print::format_id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
-        Action::Interest(request) => request.run(json),
-        Action::Show { account, books } => show(*account, books.open()?.as_ref(), json),
+        DepositCommand::Interest(request) => request.run(json),
+        DepositCommand::Show { account, books } => show(*account, books.open()?.as_ref(), json),
     }
 }
 
@@ -264,14 +267,15 @@ fn set_value_date(
     let deposit = connection.run_report(report_query::Deposits(vec![account_id]))?.pop().flatten();
     if deposit.is_some_and(|deposit| deposit.product_version > 1) {
         // Only the ledger knows the rates of earlier product versions.
-        let outcome = fen_workflows::order::agree(connection, account, None, action(None))?;
+        let outcome = fen_workflows::order::change_agreement(connection, account, None, action(None))?;
         if outcome.status != "interest_is_posted" {
             return require_success(outcome);
         }
     }
     // If interest depends on the total balance, the correction needs the account's history.
-    let correction = fen_workflows::interest::correction(connection, account_id, transfer_id, value_on).ok();
-    agree(connection, account, action(correction))
+    let correction =
+        fen_workflows::interest::value_date_correction(connection, account_id, transfer_id, value_on).ok();
+    change_agreement(connection, account, action(correction))
 }
 
 fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
@@ -279,7 +283,7 @@ fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
     let Some(deposit) = connection.run_report(report_query::Deposits(vec![id]))?.pop().flatten() else {
         return Err(Failure::rejected(translate!(
             "cli-deposit-account-is-not-deposit-account",
-            account = print::id(account)
+            account = print::format_id(account)
         ))
         .help(text!("cli-common-fen-deposit-open-makes-it-deposit-account")));
     };
@@ -288,8 +292,8 @@ fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         return Ok(Exit::Done);
     }
     let ledger = connection.account(id)?.map_or(0, |account| account.ledger.get());
-    let money = |minor: Minor| Some(print::money(ledger, minor.0));
-    let sweep_row = |end: fn(&SweepView) -> Option<Minor<u128>>, direction: &str| {
+    let money = |minor: MinorUnits| Some(print::money(ledger, minor.0));
+    let sweep_row = |end: fn(&SweepView) -> Option<MinorUnits<u128>>, direction: &str| {
         let sweep = deposit.sweep.as_ref()?;
         let (minor, to) = (end(sweep)?.0, sweep.to.parse().ok()?);
         Some(format!(
@@ -297,12 +301,12 @@ fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
             print::unsigned_money(ledger, minor),
             text!("cli-common-list-separator"),
             direction,
-            print::id(to)
+            print::format_id(to)
         ))
     };
     let head = translate_line!(
         "cli-deposit-account-in-product-version",
-        account = print::id(account),
+        account = print::format_id(account),
         currency = print::currency(ledger),
         product = deposit.product_id,
         version = deposit.product_version

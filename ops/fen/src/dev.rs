@@ -8,7 +8,8 @@ use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_cluster::local::{
-    Hosts, Layout, LocalCluster, LocalError, SHARED_CPU_TIMING, open_consoles, set_timing,
+    LocalCluster, LocalClusterLayout, LocalError, NodeIpAssignment, SHARED_CPU_TIMING,
+    enable_browser_consoles, set_timing,
 };
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -56,13 +57,13 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let &Arguments { nodes, port, plaintext: is_plaintext, .. } = arguments;
     let is_new = !arguments.data.join("node-1.toml").exists();
-    let files = Layout { nodes, port, is_plaintext, hosts: Hosts::Loopback }
-        .files(&arguments.data)
+    let files = LocalClusterLayout { nodes, port, is_plaintext, hosts: NodeIpAssignment::Loopback }
+        .ensure_config_files(&arguments.data)
         .map_err(failure)?;
     let program = std::env::current_exe()
         .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     if !is_plaintext {
-        open_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET)).map_err(failure)?;
+        enable_browser_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET)).map_err(failure)?;
     }
     if is_new && nodes > DEFAULT_TIMING_NODES_MAX {
         set_timing(&files, &SHARED_CPU_TIMING).map_err(failure)?;
@@ -72,7 +73,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         cluster.bootstrap(arguments.shards).await.map_err(failure)?;
         if is_new
             && arguments.shards > 1
-            && !cluster.spread(arguments.shards, SPREAD_TIMEOUT).await.map_err(failure)?
+            && !cluster
+                .spread_replicas_and_leaders(arguments.shards, SPREAD_TIMEOUT)
+                .await
+                .map_err(failure)?
         {
             eprintln!("fen: the shards are not yet spread evenly; see `fen cluster status`");
         }

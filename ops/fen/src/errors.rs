@@ -7,7 +7,7 @@ use fen_connection::ConnectionError;
 use fen_import::{ImportError, ImportErrorCause};
 use fen_ledger::{Ledger, LedgerError};
 use fen_store::disk::{OpenError, RealDisk};
-use fen_workflows::order::OrderError;
+use fen_workflows::order::CommandError;
 use std::path::Path;
 
 /// The file that marks a directory as a ledger's data directory.
@@ -153,16 +153,16 @@ impl From<ImportError> for Failure {
 /// Converts the error of a command that produced no outcome.
 impl From<fen_json::FieldError> for Failure {
     fn from(error: fen_json::FieldError) -> Self {
-        OrderError::from(error).into()
+        CommandError::from(error).into()
     }
 }
 
-impl From<OrderError> for Failure {
-    fn from(error: OrderError) -> Self {
+impl From<CommandError> for Failure {
+    fn from(error: CommandError) -> Self {
         match error {
-            OrderError::Books(error) => error.into(),
-            OrderError::Field { .. } => Self::rejected(error.to_string()),
-            OrderError::InvalidResponse(_) => Self::unreachable(error.to_string()),
+            CommandError::Books(error) => error.into(),
+            CommandError::Field { .. } => Self::rejected(error.to_string()),
+            CommandError::InvalidResponse(_) => Self::unreachable(error.to_string()),
         }
     }
 }

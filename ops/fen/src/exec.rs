@@ -10,7 +10,7 @@
 
 mod help;
 
-use crate::books::{cluster_with_snapshot_reads, cluster_with_timeout, reach};
+use crate::books::{cluster_args, cluster_with_snapshot_reads, cluster_with_timeout};
 use crate::connect::DEFAULT_TIMEOUT;
 use crate::decide::line::{self, PolicyCache};
 use crate::errors::{ledger_stopped, open};
@@ -22,7 +22,7 @@ use fen_connection::{Connection, ConnectionError, ErrorCode};
 use fen_export::Address;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
-use fen_json::{FieldError, Json, Path, parse, quote_large_numbers};
+use fen_json::{FieldError, FieldPath, Json, parse, quote_large_numbers};
 use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::Field;
@@ -32,17 +32,17 @@ use std::os::fd::{AsFd as _, BorrowedFd};
 use std::sync::Arc;
 
 /// The initial clock of an in-memory ledger: 2020-01-01T00:00Z, which leaves room for importing past events.
-pub(crate) const MEMORY_START: Timestamp = Timestamp::new(1_577_836_800_000_000_000);
+pub(crate) const IN_MEMORY_CLOCK_START: Timestamp = Timestamp::new(1_577_836_800_000_000_000);
 
 /// Run JSON commands from standard input, one per line, and print one result per line.
 #[derive(Args, Debug)]
 #[command(after_help = help::text())]
 pub(crate) struct Arguments {
     #[command(flatten)]
-    place: ExecLedger,
+    place: ExecLedgerArguments,
     /// Print whole numbers that can pass 2^53 as strings, for JavaScript and other languages whose numbers are doubles
     #[arg(long, value_name = "FORM")]
-    numbers: Option<NumberForm>,
+    numbers: Option<LargeIntegerFormat>,
     /// Make each account lookup show all its accounts at one point in time, across shards
     #[arg(long)]
     snapshot: bool,
@@ -50,18 +50,20 @@ pub(crate) struct Arguments {
 
 /// How integers that can exceed 2^53 are printed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum NumberForm {
+enum LargeIntegerFormat {
     /// As strings
     Text,
 }
 
 /// Writes replies in the selected number format. Each reply must arrive in a single write.
-struct ReplyWriter<W>(W, Option<NumberForm>);
+struct ReplyWriter<W>(W, Option<LargeIntegerFormat>);
 
 impl<W: Write> Write for ReplyWriter<W> {
     fn write(&mut self, reply: &[u8]) -> std::io::Result<usize> {
         match (self.1, std::str::from_utf8(reply)) {
-            (Some(NumberForm::Text), Ok(text)) => self.0.write_all(quote_large_numbers(text).as_bytes())?,
+            (Some(LargeIntegerFormat::Text), Ok(text)) => {
+                self.0.write_all(quote_large_numbers(text).as_bytes())?
+            }
             (None, _) | (_, Err(_)) => self.0.write_all(reply)?,
         }
         Ok(reply.len())
@@ -77,7 +79,7 @@ impl<W: Write> Write for ReplyWriter<W> {
 #[command(mut_arg("data", |data| data.help(
     "The ledger's data directory. Created if missing. Without it the ledger is in memory"
 )))]
-pub(crate) struct ExecLedger {
+pub(crate) struct ExecLedgerArguments {
     #[command(flatten)]
     books: Address,
 }
@@ -136,7 +138,7 @@ fn execute_lines(
     let location = &arguments.place;
     // Every read of an embedded ledger is a snapshot.
     let books: Arc<dyn Connection> = if arguments.snapshot && !location.books.endpoint.is_empty() {
-        Arc::new(cluster_with_snapshot_reads(&reach(&location.books), DEFAULT_TIMEOUT)?)
+        Arc::new(cluster_with_snapshot_reads(&cluster_args(&location.books), DEFAULT_TIMEOUT)?)
     } else {
         location.open()?
     };
@@ -149,7 +151,7 @@ fn execute_lines(
         }
         LineRequest::Command(command) => execute(books.as_ref(), line, command),
     };
-    session((clock, input_mode), input, output, &mut handle)
+    run_session((clock, input_mode), input, output, &mut handle)
 }
 
 /// Executes one ledger command.
@@ -176,10 +178,10 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         | ConnectionError::Unavailable { .. }
         | ConnectionError::Unreachable(_)) => return Err(error.into()),
     };
-    Ok(Err(LineError { code, error: Path::Root.error(reason) }))
+    Ok(Err(LineError { code, error: FieldPath::Root.error(reason) }))
 }
 
-impl ExecLedger {
+impl ExecLedgerArguments {
     /// Returns whether the ledger is in memory only, and so discarded when the command exits.
     pub(crate) fn is_memory(&self) -> bool {
         self.books.is_missing()
@@ -189,8 +191,8 @@ impl ExecLedger {
     pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
         Ok(match &self.books.data {
             Some(directory) => Arc::new(open(directory)?),
-            None if self.is_memory() => Arc::new(Ledger::in_memory(MEMORY_START)),
-            None => Arc::new(cluster_with_timeout(&reach(&self.books), DEFAULT_TIMEOUT)?),
+            None if self.is_memory() => Arc::new(Ledger::in_memory(IN_MEMORY_CLOCK_START)),
+            None => Arc::new(cluster_with_timeout(&cluster_args(&self.books), DEFAULT_TIMEOUT)?),
         })
     }
 }
@@ -227,7 +229,7 @@ impl LineError {
 }
 
 /// Replies to each line until the input ends.
-fn session(
+fn run_session(
     (clock, input_mode): (Clock, InputMode),
     input: &mut impl BufRead,
     output: &mut impl Write,
@@ -242,7 +244,7 @@ fn session(
         let parsed = match next_line(input, &mut buffer, LINE_SIZE_MAX).map_err(stdin_failure)? {
             LineRead::End => break,
             LineRead::TooLong => {
-                Err(Path::Root.error(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
+                Err(FieldPath::Root.error(format!("the line is longer than {LINE_SIZE_MAX} bytes")))
             }
             LineRead::Read if input_mode == InputMode::File && buffer.trim_ascii().is_empty() => {
                 empty.push(number);
@@ -270,7 +272,7 @@ fn session(
 }
 
 fn empty_line_error() -> FieldError {
-    Path::Root.error("the line is empty; a command is {\"op\": NAME, ...}")
+    FieldPath::Root.error("the line is empty; a command is {\"op\": NAME, ...}")
 }
 
 /// The request on one line.
@@ -283,15 +285,16 @@ enum LineRequest<'l> {
 
 /// Parses a line and returns its text and request.
 fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), FieldError> {
-    let text = std::str::from_utf8(line)
-        .map_err(|error| Path::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
+    let text = std::str::from_utf8(line).map_err(|error| {
+        FieldPath::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
+    })?;
     if text.trim().is_empty() {
         return Err(empty_line_error());
     }
     let json = parse(text).map_err(|malformed| {
         let is_truncated = malformed.column > text.trim_end().len();
         let hint = if is_truncated { "; a command must be on a single line" } else { "" };
-        Path::Root.error(format!("{malformed}{hint}"))
+        FieldPath::Root.error(format!("{malformed}{hint}"))
     })?;
     let is_decision = matches!(&json, Json::Object(fields) if line::is_decision(fields));
     if is_decision && let Json::Object(fields) = json {
@@ -299,7 +302,7 @@ fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), Fiel
     }
     let command = parse_command(&json)?;
     if clock == Clock::Wall && matches!(command, ExecCommand::Tick(_)) {
-        return Err(Path::Root
+        return Err(FieldPath::Root
             .field("op")
             .error("tick moves the clock of an in-memory ledger only; omit --data and --endpoint"));
     }

@@ -36,7 +36,7 @@ impl From<Exit> for ExitCode {
 }
 
 /// Commands that need no arguments other than the ledger's location.
-const COMPLETE_COMMANDS: [&str; 10] = [
+const COMMANDS_NEEDING_ONLY_LEDGER: [&str; 10] = [
     "batch run",
     "batch standing list",
     "batch status",
@@ -92,7 +92,7 @@ impl Failure {
         let complete = |help: String, command: &&str| {
             help.replace(&format!("`fen {command}`"), &format!("`fen {command}{books}`"))
         };
-        Self { help: self.help.map(|help| COMPLETE_COMMANDS.iter().fold(help, complete)), ..self }
+        Self { help: self.help.map(|help| COMMANDS_NEEDING_ONLY_LEDGER.iter().fold(help, complete)), ..self }
     }
 
     /// Adds the code of the failed request.

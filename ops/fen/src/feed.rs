@@ -48,7 +48,7 @@ pub(crate) struct Arguments {
     #[arg(long)]
     code: Option<u16>,
     /// Only this loan product's transfers and control accounts.
-    #[arg(long, value_parser = ids::id)]
+    #[arg(long, value_parser = ids::parse_id_or_iban)]
     product: Option<u128>,
     /// Print at most this many changes [default: all].
     #[arg(long)]
@@ -56,7 +56,7 @@ pub(crate) struct Arguments {
 }
 
 /// Number of changes written at a time.
-const PAGE_CHANGES: u32 = 8_189;
+const CHANGES_PER_PAGE: u32 = 8_189;
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
@@ -71,7 +71,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
     let from = from.map_err(|error| Failure::usage(format!("--from: {error}")))?;
     let mut request = FeedRequest {
         from,
-        limit: PAGE_CHANGES,
+        limit: CHANGES_PER_PAGE,
         ledger: arguments.ledger,
         code: arguments.code,
         product: arguments.product,
@@ -108,15 +108,15 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
 fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64) -> Result<Exit, Failure> {
     let mut exit = Exit::Done;
     while *remaining > 0 {
-        request.limit = u32::try_from(*remaining).unwrap_or(PAGE_CHANGES).min(PAGE_CHANGES);
+        request.limit = u32::try_from(*remaining).unwrap_or(CHANGES_PER_PAGE).min(CHANGES_PER_PAGE);
         let page = ledger.feed(request).map_err(|error| ledger_failure(&error))?;
         let mut out = String::new();
         for (position, change) in &page.changes {
-            report::feed::change(&mut out, &position.to_string(), change);
+            report::feed::write_change_line(&mut out, &position.to_string(), change);
         }
         for gap in &page.gaps {
             let records = (gap.records.start.get(), gap.records.end.get().saturating_sub(1));
-            report::feed::gap(&mut out, &page.next.to_string(), records, &gap.reason);
+            report::feed::write_gap_line(&mut out, &page.next.to_string(), records, &gap.reason);
             exit = Exit::Rejected;
         }
         print_stdout(&out)?;
@@ -158,12 +158,12 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
             let change = fen_api::feed::change(message)
                 .map_err(|reason| Failure::unreachable(format!("cannot decode a change: {reason}")))?;
             if let Some(change) = change {
-                report::feed::change(&mut out, &message.position, &change);
+                report::feed::write_change_line(&mut out, &message.position, &change);
             }
         }
         for gap in &page.gaps {
             let records = (gap.first_record, gap.last_record);
-            report::feed::gap(&mut out, &page.position, records, &gap.reason);
+            report::feed::write_gap_line(&mut out, &page.position, records, &gap.reason);
             exit = Exit::Rejected;
         }
         print_stdout(&out)?;

@@ -35,23 +35,23 @@ use std::path::{Path, PathBuf};
 The chart of accounts is the file chart.toml in the current directory, unless --chart names another. ops/examples/gl has two examples.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Action,
+    act: GeneralLedgerCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum GeneralLedgerCommand {
     Chart(chart::Arguments),
     Day(day::Arguments),
-    BalanceSheet(statements::BalanceSheet),
-    Income(statements::Income),
+    BalanceSheet(statements::BalanceSheetArguments),
+    Income(statements::IncomeStatementArguments),
     Close(close::Arguments),
-    Adjust(adjust::Adjust),
-    Post(voucher::Post),
-    Vouchers(voucher::List),
-    Reopen(period::Reopen),
-    Positions(exchange::Positions),
-    Revalue(exchange::Revalue),
-    Exchange(exchange::Exchange),
+    Adjust(adjust::AdjustArguments),
+    Post(voucher::PostVoucherArguments),
+    Vouchers(voucher::ListVouchersArguments),
+    Reopen(period::ReopenPeriodArguments),
+    Positions(exchange::PositionsArguments),
+    Revalue(exchange::RevalueArguments),
+    Exchange(exchange::CurrencyExchangeArguments),
     Reconcile(reconcile::Arguments),
 }
 
@@ -123,11 +123,11 @@ fn money(ledger: u32, total: Total) -> String {
 
 /// Formats an amount for machine-readable output, without thousands separators.
 fn plain_money(ledger: u32, total: Total) -> String {
-    total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::money(minor, ledger))
+    total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::format_money(minor, ledger))
 }
 
 /// Returns a balance signed by its account kind's normal side: a balance on the opposite side is negative.
-fn signed(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
+fn normal_side_balance(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
     let (side, amount) = sum.net();
     let is_normal_side = (side == PostingSide::Debit) == kind.is_debit() || amount == Total::default();
     (if is_normal_side { "" } else { "-" }, amount)
@@ -136,18 +136,18 @@ fn signed(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Action::Chart(arguments) => chart::run(arguments, json),
-        Action::Day(arguments) => day::run(arguments, json),
-        Action::BalanceSheet(arguments) => statements::balance_sheet(arguments, json),
-        Action::Income(arguments) => statements::income(arguments, json),
-        Action::Close(arguments) => close::run(arguments, json),
-        Action::Adjust(arguments) => adjust::adjust(arguments, json),
-        Action::Post(arguments) => voucher::post(arguments, json),
-        Action::Vouchers(arguments) => voucher::list(arguments, json),
-        Action::Reopen(arguments) => period::reopen(arguments, json),
-        Action::Positions(arguments) => exchange::positions(arguments, json),
-        Action::Revalue(arguments) => exchange::revalue(arguments, json),
-        Action::Exchange(arguments) => exchange::exchange(arguments, json),
-        Action::Reconcile(arguments) => reconcile::run(arguments, json),
+        GeneralLedgerCommand::Chart(arguments) => chart::run(arguments, json),
+        GeneralLedgerCommand::Day(arguments) => day::run(arguments, json),
+        GeneralLedgerCommand::BalanceSheet(arguments) => statements::balance_sheet(arguments, json),
+        GeneralLedgerCommand::Income(arguments) => statements::income(arguments, json),
+        GeneralLedgerCommand::Close(arguments) => close::run(arguments, json),
+        GeneralLedgerCommand::Adjust(arguments) => adjust::adjust(arguments, json),
+        GeneralLedgerCommand::Post(arguments) => voucher::post(arguments, json),
+        GeneralLedgerCommand::Vouchers(arguments) => voucher::list(arguments, json),
+        GeneralLedgerCommand::Reopen(arguments) => period::reopen(arguments, json),
+        GeneralLedgerCommand::Positions(arguments) => exchange::positions(arguments, json),
+        GeneralLedgerCommand::Revalue(arguments) => exchange::revalue(arguments, json),
+        GeneralLedgerCommand::Exchange(arguments) => exchange::exchange(arguments, json),
+        GeneralLedgerCommand::Reconcile(arguments) => reconcile::run(arguments, json),
     }
 }

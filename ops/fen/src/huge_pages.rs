@@ -8,12 +8,15 @@
 use std::path::Path;
 
 /// The checkpoint size from which a ledger counts as large: a few million accounts.
-const LARGE_BYTES: u64 = 64 << 20;
+const LARGE_CHECKPOINT_BYTES_MIN: u64 = 64 << 20;
 
 /// Returns whether the ledger in a directory needs a lot of memory.
 pub(crate) fn is_large_ledger(directory: &Path) -> bool {
     let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_FOLDER)) else { return false };
-    files.flatten().filter_map(|file| file.metadata().ok()).any(|file| file.len() >= LARGE_BYTES)
+    files
+        .flatten()
+        .filter_map(|file| file.metadata().ok())
+        .any(|file| file.len() >= LARGE_CHECKPOINT_BYTES_MIN)
 }
 
 /// Re-executes the program with huge pages enabled. Returns only if that is unnecessary or fails.
@@ -21,9 +24,9 @@ pub(crate) fn is_large_ledger(directory: &Path) -> bool {
 pub(crate) fn enable() {
     use std::os::unix::process::CommandExt as _;
     use std::{env, process::Command};
-    const VARIABLE: &str = "GLIBC_TUNABLES";
+    const GLIBC_TUNABLES_VARIABLE: &str = "GLIBC_TUNABLES";
 
-    if env::var_os(VARIABLE).is_some() {
+    if env::var_os(GLIBC_TUNABLES_VARIABLE).is_some() {
         return;
     }
     let Ok(program) = env::current_exe() else { return };
@@ -33,7 +36,7 @@ pub(crate) fn enable() {
         command.arg0(name);
     }
     // `exec` returns only on failure, in which case normal pages are used.
-    let _exec_error = command.args(arguments).env(VARIABLE, "glibc.malloc.hugetlb=1").exec();
+    let _exec_error = command.args(arguments).env(GLIBC_TUNABLES_VARIABLE, "glibc.malloc.hugetlb=1").exec();
 }
 
 /// Does nothing: no equivalent is known on other platforms.

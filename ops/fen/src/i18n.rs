@@ -41,7 +41,7 @@ pub(crate) fn render(message: &LocalizableMessage) -> String {
 /// Translates an argument that is a rejection status, spelled with spaces. Other text is returned unchanged.
 fn translate_status(argument: &str) -> String {
     let status = argument.contains(' ').then(|| argument.replace(' ', "_"));
-    status.and_then(|status| rejection(&status)).unwrap_or(argument).to_owned()
+    status.and_then(|status| rejection_message(&status)).unwrap_or(argument).to_owned()
 }
 
 /// Returns a detailed error that exists only in English, or else a summary in the user's language.
@@ -87,7 +87,7 @@ pub(crate) fn customer_state(state: &str) -> &str {
 }
 
 /// Returns the translated message for a rejection status, or `None` if the status name must be used.
-pub(crate) fn rejection(status: &str) -> Option<&'static str> {
+pub(crate) fn rejection_message(status: &str) -> Option<&'static str> {
     let language = Some(language()).filter(|language| *language != Language::English)?;
     let message = language.by_code("cli-status", status).or_else(|| language.by_code("status", status))?;
     Some(message.trim_end_matches(['.', '。']))

@@ -6,7 +6,7 @@
 mod guess;
 mod summary;
 
-use crate::books::{cluster_for_long_work, reach};
+use crate::books::{cluster_args, cluster_for_long_work};
 use crate::errors::open;
 use crate::exit::{Exit, Failure};
 use crate::progress;
@@ -57,24 +57,24 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "FILE")]
     report: Option<PathBuf>,
     /// Rows per batch. Each batch is durable before the next; smaller batches are slower.
-    #[arg(long, value_name = "N", default_value_t = EVENTS_MAX, value_parser = batch_size)]
+    #[arg(long, value_name = "N", default_value_t = EVENTS_MAX, value_parser = parse_batch_size)]
     batch: usize,
 }
 
-fn batch_size(text: &str) -> Result<usize, String> {
+fn parse_batch_size(text: &str) -> Result<usize, String> {
     let size = text.parse().ok().filter(|size| (1..=EVENTS_MAX).contains(size));
     size.ok_or_else(|| format!("must be a number from 1 to {EVENTS_MAX}"))
 }
 
 impl Arguments {
     /// Opens the target ledger, or an in-memory one for a dry run.
-    fn books(&self) -> Result<ImportTarget, Failure> {
+    fn open_import_target(&self) -> Result<ImportTarget, Failure> {
         match &self.books.data {
             Some(directory) => Ok(ImportTarget(Arc::new(open(directory)?))),
             None if self.books.endpoint.is_empty() => {
                 Ok(ImportTarget(Arc::new(Ledger::in_memory(SystemClock.now()))))
             }
-            None => Ok(ImportTarget(Arc::new(cluster_for_long_work(&reach(&self.books))?))),
+            None => Ok(ImportTarget(Arc::new(cluster_for_long_work(&cluster_args(&self.books))?))),
         }
     }
 
@@ -82,7 +82,7 @@ impl Arguments {
     /// returned.
     fn open_ledger_for_rows(&self, rows: u64) -> Result<(ImportTarget, Option<TempDir>), Failure> {
         if !self.books.is_missing() || rows <= ROWS_IN_MEMORY_MAX {
-            return Ok((self.books()?, None));
+            return Ok((self.open_import_target()?, None));
         }
         let temp_directory = tempfile::tempdir().map_err(|error| {
             Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}"))
@@ -110,7 +110,7 @@ fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bo
     if arguments.books.endpoint.is_empty() {
         return print_replay(&replay_into_directory(&files, arguments.books.data.as_deref())?, json);
     }
-    print_replay(&replay_into_cluster(&files, &arguments.books()?)?, json)
+    print_replay(&replay_into_cluster(&files, &arguments.open_import_target()?)?, json)
 }
 
 /// Runs the command.
@@ -156,7 +156,7 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
     let text = read_mapping(map)?;
     if is_loan_mapping(&text) {
         let loans = LoanImport::read(&arguments.files, map, &text)?;
-        return print_loans(&loans.post(&arguments.books()?)?, json);
+        return print_loans(&loans.post(&arguments.open_import_target()?)?, json);
     }
     // Sort the rows in the ledger's directory only if it already exists, so that a rejected file does not
     // create one.
@@ -167,7 +167,7 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
         eprintln!("fen: warning: {warning}");
     }
 
-    let cluster_address = reach(&arguments.books);
+    let cluster_address = cluster_args(&arguments.books);
     // The ledger must be closed before its directory is removed.
     let (_dry_run_directory, ledger) = {
         let (ledger, temp_directory) = arguments.open_ledger_for_rows(checked.rows())?;

@@ -26,12 +26,13 @@ use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::Command;
 
-const PROGRAM: &str = "fen-interbank";
+const INTERBANK_PROGRAM: &str = "fen-interbank";
 
 /// Replaces this process with the program, passing the same arguments. Returns only if it could not be started.
 pub(crate) fn run() -> Result<Exit, Failure> {
-    let sibling = std::env::current_exe().map(|current_exe| current_exe.with_file_name(PROGRAM)).ok();
-    let program = sibling.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(PROGRAM));
+    let sibling =
+        std::env::current_exe().map(|current_exe| current_exe.with_file_name(INTERBANK_PROGRAM)).ok();
+    let program = sibling.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(INTERBANK_PROGRAM));
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
     if let Some(index) = arguments.iter().position(|argument| argument == "interbank") {
         arguments.remove(index);

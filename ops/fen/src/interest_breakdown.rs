@@ -2,7 +2,7 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_book::AccountId;
@@ -21,16 +21,16 @@ Without dates: the last interest posting, and what was earned since. Each line i
 rounded as the product states.")]
 pub(crate) struct InterestArguments {
     /// The account.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// Show every day on its own line.
     #[arg(long)]
     daily: bool,
     /// Interest posted from this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Option<Day>,
     /// Interest posted up to and including this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     to: Option<Day>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -40,8 +40,9 @@ impl InterestArguments {
     /// Runs the command.
     pub(crate) fn run(&self, json: bool) -> Result<Exit, Failure> {
         let connection = self.books.open()?;
-        let name = print::id(self.account);
-        let report = interest::explain(connection.as_ref(), AccountId::new(self.account), self.daily);
+        let name = print::format_id(self.account);
+        let report =
+            interest::explain_deposit_interest(connection.as_ref(), AccountId::new(self.account), self.daily);
         let report = report.map_err(failure)?;
         let postings = self.selected_postings(&report);
         if json {

@@ -10,14 +10,14 @@ pub(crate) use fen_workflows::loan::LoanResponse;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::microfinance::takings::{describe, describe_all};
 use crate::order::to_json_line;
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::AccountId;
 use fen_connection::{Connection, report_query};
-use fen_workflows::loan::{InstalmentView, Minor};
+use fen_workflows::loan::{InstalmentView, MinorUnits};
 use fen_workflows::takings;
 
 /// Show a loan: status, risk class, amount owed and instalments.
@@ -37,7 +37,7 @@ pub(crate) struct Arguments {
     #[command(subcommand)]
     act: Option<LoanSubcommand>,
     /// The loan's id: decimal, 0x hexadecimal or a UUID.
-    #[arg(value_name = "LOAN", required = true, value_parser = id)]
+    #[arg(value_name = "LOAN", required = true, value_parser = parse_id_or_iban)]
     loan: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -48,24 +48,24 @@ enum LoanSubcommand {
     /// List an account's loans and lines of credit.
     List {
         /// The borrower's account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         #[command(flatten)]
         books: LedgerArguments,
     },
-    Disburse(operations::Disburse),
-    Repay(operations::Repay),
-    Prepay(change::Prepay),
-    Refund(operations::Refund),
-    Charge(change::Charge),
-    Waive(change::Waive),
-    Reschedule(change::Reschedule),
-    WriteOff(operations::WriteOff),
-    Recover(operations::Recover),
-    Sell(change::Sell),
-    Settle(change::Settle),
-    Quote(pricing::Quote),
-    Reprice(pricing::Reprice),
+    Disburse(operations::DisburseLoanArguments),
+    Repay(operations::RepayLoanArguments),
+    Prepay(change::PrepayLoanArguments),
+    Refund(operations::LoanRefundArguments),
+    Charge(change::ChargeLoanArguments),
+    Waive(change::WaiveDebtArguments),
+    Reschedule(change::RescheduleLoanArguments),
+    WriteOff(operations::WriteOffLoanArguments),
+    Recover(operations::LoanRecoveryArguments),
+    Sell(change::SellLoanArguments),
+    Settle(change::SettleLoanArguments),
+    Quote(pricing::PayoffQuoteArguments),
+    Reprice(pricing::RepriceLoanArguments),
 }
 
 /// Runs the command.
@@ -92,14 +92,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let loan = arguments.loan.unwrap_or_default();
     let connection = arguments.books.open()?;
     let Some(loan) = connection.loan(loan)? else {
-        let found = takings::find(connection.as_ref(), loan)?.ok_or_else(|| not_found(loan))?;
+        let found = takings::find_takings_loan(connection.as_ref(), loan)?.ok_or_else(|| not_found(loan))?;
         print_stdout(&if json { to_json_line(&found)? } else { describe(&found) })?;
         return Ok(Exit::Done);
     };
     if json {
         print_stdout(&to_json_line(&loan)?)?;
     } else {
-        let account = id(&loan.account_id).map_err(Failure::unreachable)?;
+        let account = parse_id_or_iban(&loan.account_id).map_err(Failure::unreachable)?;
         let account = connection.account(AccountId::new(account))?;
         print_stdout(&format_loan(&loan, account.map_or(0, |account| account.ledger.get())))?;
     }
@@ -107,22 +107,23 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let ledger = crate::order::account(connection, account)?.ledger.get();
+    let ledger = crate::order::require_account(connection, account)?.ledger.get();
     let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
     if json {
         print_stdout(&to_json_line(&loans)?)?;
         return Ok(Exit::Done);
     }
-    let from_takings = describe_all(&takings::of_accounts(connection, &[AccountId::new(account)])?);
+    let from_takings =
+        describe_all(&takings::takings_loans_of_accounts(connection, &[AccountId::new(account)])?);
     if loans.is_empty() {
-        let none = translate_line!("cli-loan-account-has-no-loans", account = print::id(account));
+        let none = translate_line!("cli-loan-account-has-no-loans", account = print::format_id(account));
         print_stdout(if from_takings.is_empty() { &none } else { &from_takings })?;
         return Ok(Exit::Done);
     }
     let rows = loans.into_iter().flatten().map(|loan| {
-        let money = |minor: Minor| print::money(ledger, minor.0);
+        let money = |minor: MinorUnits| print::money(ledger, minor.0);
         vec![
-            id(&loan.id).map_or_else(|_| loan.id.clone(), print::id),
+            parse_id_or_iban(&loan.id).map_or_else(|_| loan.id.clone(), print::format_id),
             loan.product_id,
             i18n::display_name(&loan.state),
             money(loan.drawn),
@@ -149,20 +150,20 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
 
 /// Explains why a command for loans with instalments has not found its loan.
 fn missing_loan_error(connection: &dyn Connection, loan: u128) -> Failure {
-    if !matches!(takings::find(connection, loan), Ok(Some(_))) {
+    if !matches!(takings::find_takings_loan(connection, loan), Ok(Some(_))) {
         return not_found(loan);
     }
-    Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::id(loan)))
+    Failure::rejected(translate!("cli-microfinance-is-a-takings-loan", loan = print::format_id(loan)))
         .help(text!("cli-microfinance-use-fen-takings"))
 }
 
 fn not_found(loan: u128) -> Failure {
-    Failure::rejected(translate!("cli-common-loan-does-not-exist", loan = print::id(loan)))
+    Failure::rejected(translate!("cli-common-loan-does-not-exist", loan = print::format_id(loan)))
         .help(text!("cli-loan-fen-customer-lists-loans-of-customer"))
 }
 
 fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
-    let money = |minor: Minor| print::money(ledger, minor.0);
+    let money = |minor: MinorUnits| print::money(ledger, minor.0);
     let head = translate_line!(
         "cli-loan-loan-of-product-version",
         loan = loan.id,
@@ -185,10 +186,10 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
 
 /// Returns the loan's labelled amounts. Those owed today, less any overpayment and interest paid in
 /// advance, add up to the settlement amount.
-fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
+fn amounts(loan: &LoanResponse) -> Vec<(&'static str, MinorUnits)> {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let line = loan.line.map(|line| (text!("cli-loan-line"), line));
-    let mut amounts: Vec<(&str, Minor)> = line.into_iter().collect();
+    let mut amounts: Vec<(&str, MinorUnits)> = line.into_iter().collect();
     amounts.extend([
         (text!("cli-common-drawn"), loan.drawn),
         (text!("cli-common-principal-owed"), owed.principal),
@@ -270,7 +271,7 @@ fn format_status(loan: &LoanResponse) -> String {
     )
 }
 
-fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> String {
+fn format_instalments(loan: &LoanResponse, money: impl Fn(MinorUnits) -> String) -> String {
     // The outstanding amount is the amount due less the columns that follow it. Early and late payments are
     // included in the amount paid. Less common columns are printed only if they contain a nonzero value.
     let all: [(&'static str, bool, InstalmentAmount); 11] = [
@@ -306,4 +307,4 @@ fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> S
 }
 
 /// Extracts one amount from an instalment.
-type InstalmentAmount = fn(&InstalmentView) -> Minor;
+type InstalmentAmount = fn(&InstalmentView) -> MinorUnits;

@@ -35,7 +35,7 @@ impl Level {
 }
 
 /// Logs the warnings of a ledger that a command opens directly, such as a full disk or a corrupt index.
-pub(crate) fn init_ledger_warnings() {
+pub(crate) fn enable_ledger_warning_log() {
     let targets =
         Targets::new().with_targets([("fen_ledger", LevelFilter::WARN), ("fen_store", LevelFilter::WARN)]);
     let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
@@ -46,7 +46,7 @@ pub(crate) fn init_ledger_warnings() {
 /// A guard that flushes the remaining traces when dropped.
 pub(crate) struct TraceGuard {
     #[cfg(feature = "traces")]
-    _sender: Option<sent::Sender>,
+    _sender: Option<sent::TracerProviderGuard>,
 }
 
 /// Whether the node is shutting down gracefully. The Raft library's tasks then see each other exit and log
@@ -71,7 +71,7 @@ pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) ->
     let filter = Targets::new()
         .with_default(level.filter())
         .with_target("openraft", raft_level)
-        .with_target(fen_cluster::traces::TARGET, LevelFilter::OFF)
+        .with_target(fen_cluster::traces::TRACING_TARGET, LevelFilter::OFF)
         .and(unless_stopping);
     let fmt_layer = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false);
     let fmt_layer = if json { fmt_layer.json().flatten_event(true).boxed() } else { fmt_layer.boxed() };
@@ -126,9 +126,9 @@ mod sent {
     /// How long a stopping node waits for its last traces to be exported.
     const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-    pub(super) struct Sender(SdkTracerProvider);
+    pub(super) struct TracerProviderGuard(SdkTracerProvider);
 
-    impl Drop for Sender {
+    impl Drop for TracerProviderGuard {
         fn drop(&mut self) {
             // An unreachable collector must not block shutdown.
             let _flushed = self.0.shutdown_with_timeout(FLUSH_TIMEOUT);
@@ -192,12 +192,15 @@ mod sent {
             .with_resource(Resource::builder().with_service_name("fen").with_attributes(attributes).build())
             .build();
         opentelemetry::global::set_text_map_propagator(TraceContextPropagator::new());
-        let spans = Targets::new().with_target(fen_cluster::traces::TARGET, LevelFilter::INFO);
+        let spans = Targets::new().with_target(fen_cluster::traces::TRACING_TARGET, LevelFilter::INFO);
         let layer = tracing_opentelemetry::layer()
             .with_tracer(provider.tracer("fen"))
             .with_location(false)
             .with_threads(false)
             .with_tracked_inactivity(false);
-        Ok((Some(layer.with_filter(spans).boxed()), TraceGuard { _sender: Some(Sender(provider)) }))
+        Ok((
+            Some(layer.with_filter(spans).boxed()),
+            TraceGuard { _sender: Some(TracerProviderGuard(provider)) },
+        ))
     }
 }

@@ -142,7 +142,7 @@ const GLOBAL_OPTIONS_ORDER: usize = 900;
 /// A core-banking ledger: double entry that cannot lose a posting.
 #[derive(Parser, Debug)]
 #[command(name = "fen", version = VERSION.as_str(), term_width = 0)]
-struct Fen {
+struct Cli {
     /// Print the result as JSON.
     #[arg(long, global = true, display_order = GLOBAL_OPTIONS_ORDER)]
     json: bool,
@@ -161,7 +161,7 @@ struct Fen {
 enum Command {
     Access(access::Arguments),
     Account(account::Arguments),
-    Approve(access::proposals::Approve),
+    Approve(access::proposals::ApproveProposalArguments),
     Archive(archive::Arguments),
     Audit(access::audit::Arguments),
     Batch(batch::Arguments),
@@ -169,7 +169,7 @@ enum Command {
     Cost(cost::Arguments),
     Cluster(cluster::Arguments),
     Collections(collections::Arguments),
-    Completions(manual::Completions),
+    Completions(manual::CompletionsArguments),
     Console(console::Arguments),
     Customer(Box<customer::Arguments>),
     DayEnd(day_end::Arguments),
@@ -182,17 +182,17 @@ enum Command {
     Export(export::Arguments),
     Feed(feed::Arguments),
     Gl(gl::Arguments),
-    Hold(rule::Hold),
+    Hold(rule::HoldArguments),
     Import(import::Arguments),
     Interbank(interbank::InterbankArguments),
     Interest(interest::Arguments),
     Loan(loan::Arguments),
-    Manual(manual::Manual),
+    Manual(manual::ManualArguments),
     Model(model::Arguments),
     Paper(paper::Arguments),
-    Pay(transfer::Pay),
+    Pay(transfer::PayArguments),
     Portfolio(portfolio::Arguments),
-    Post(transfer::Post),
+    Post(transfer::PostReservationArguments),
     Product(product::Arguments),
     Proof(proof::Arguments),
     Proposals(access::proposals::Arguments),
@@ -201,8 +201,8 @@ enum Command {
     Collateral(microfinance::collateral::Arguments),
     Receivable(receivable::Arguments),
     Relay(relay::RelayArguments),
-    Reserve(transfer::Reserve),
-    Reverse(transfer::Reverse),
+    Reserve(transfer::ReserveArguments),
+    Reverse(transfer::ReverseArguments),
     Rule(rule::Arguments),
     Schedule(schedule::Arguments),
     Screening(screening::Arguments),
@@ -212,13 +212,13 @@ enum Command {
     TrialBalance(trial_balance::Arguments),
     Turnover(turnover::Arguments),
     Verify(verify::Arguments),
-    Void(transfer::Void),
+    Void(transfer::VoidReservationArguments),
 }
 
 fn main() -> ExitCode {
-    let fen: Fen = i18n::parse();
+    let fen: Cli = i18n::parse();
     let has_large_ledger =
-        || arguments("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data)));
+        || option_value("--data").is_some_and(|data| huge_pages::is_large_ledger(Path::new(&data)));
     if matches!(fen.command, Command::Start(_) | Command::Bench(_)) || has_large_ledger() {
         huge_pages::enable();
     }
@@ -230,7 +230,7 @@ fn main() -> ExitCode {
     connect::set_token_file(fen.token.clone());
     connect::set_reason(fen.reason.clone());
     if !matches!(fen.command, Command::Start(_)) {
-        log::init_ledger_warnings();
+        log::enable_ledger_warning_log();
     }
     match fen_api::error::record_codes_blocking(|| run(&fen)) {
         Ok(exit) => exit.into(),
@@ -250,12 +250,12 @@ fn main() -> ExitCode {
 
 /// Returns the ledger arguments of this invocation, for use in suggested commands.
 fn ledger_arguments() -> String {
-    let option = |name: &&str| Some(format!(" {name} {}", print::shell_quote(&arguments(name)?)));
+    let option = |name: &&str| Some(format!(" {name} {}", print::shell_quote(&option_value(name)?)));
     ["--data", "--endpoint", "--certificates"].iter().filter_map(option).collect()
 }
 
 /// Returns the value of a command-line option, whichever command it belongs to.
-fn arguments(name: &str) -> Option<String> {
+fn option_value(name: &str) -> Option<String> {
     let arguments: Vec<String> =
         std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
     let index = arguments.iter().position(|argument| argument.split('=').next() == Some(name))?;
@@ -300,7 +300,7 @@ fn writes_private_files(command: &Command) -> bool {
     )
 }
 
-fn run(fen: &Fen) -> Result<Exit, Failure> {
+fn run(fen: &Cli) -> Result<Exit, Failure> {
     match &fen.command {
         Command::Access(arguments) => access::run(arguments, fen.json),
         Command::Account(arguments) => account::run(arguments, fen.json),

@@ -1,7 +1,7 @@
 //! `fen completions` and `fen manual`: shell completions and man pages, generated from the argument
 //! definitions.
 
-use crate::Fen;
+use crate::Cli;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
@@ -13,7 +13,7 @@ use std::path::PathBuf;
   fen completions bash > /usr/share/bash-completion/completions/fen
 
 The Debian package installs them.")]
-pub(crate) struct Completions {
+pub(crate) struct CompletionsArguments {
     /// The shell.
     #[arg(value_enum)]
     shell: Shell,
@@ -25,25 +25,25 @@ pub(crate) struct Completions {
   fen manual ~/.local/share/man/man1
 
 The Debian package installs them.")]
-pub(crate) struct Manual {
+pub(crate) struct ManualArguments {
     /// The directory. Created if missing.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
 }
 
 /// Runs `fen completions`.
-pub(crate) fn completions(arguments: &Completions) -> Result<Exit, Failure> {
+pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<Exit, Failure> {
     let mut script = Vec::new();
-    clap_complete::generate(arguments.shell, &mut Fen::command(), "fen", &mut script);
+    clap_complete::generate(arguments.shell, &mut Cli::command(), "fen", &mut script);
     print_stdout(&String::from_utf8_lossy(&script))?;
     Ok(Exit::Done)
 }
 
 /// Runs `fen manual`.
-pub(crate) fn manual(arguments: &Manual) -> Result<Exit, Failure> {
+pub(crate) fn manual(arguments: &ManualArguments) -> Result<Exit, Failure> {
     let folder = &arguments.folder;
     let written =
-        std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Fen::command(), folder));
+        std::fs::create_dir_all(folder).and_then(|()| clap_mangen::generate_to(Cli::command(), folder));
     written
         .map_err(|error| Failure::unreachable(format!("{} cannot be written: {error}", folder.display())))?;
     Ok(Exit::Done)

@@ -33,7 +33,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum ModelCommand {
-    Check(Check),
+    Check(CheckModelArguments),
     Score(score::Arguments),
 }
 
@@ -43,7 +43,7 @@ enum ModelCommand {
   fen model check risk.txt --keep models
 
 Exit codes: 0 usable, 1 rejected, with line and field.")]
-struct Check {
+struct CheckModelArguments {
     /// The model file.
     file: PathBuf,
     /// Also copy the file to this directory, named by its hash.
@@ -75,7 +75,7 @@ pub(crate) fn file_failure(path: &Path, error: &FileError) -> Failure {
     }
 }
 
-fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
+fn check(arguments: &CheckModelArguments, json: bool) -> Result<Exit, Failure> {
     let model = open(&arguments.file)?;
     let saved_path = arguments.keep.as_ref().map(|directory| store_model(&arguments.file, directory));
     let saved_path = saved_path.transpose().map_err(|error| Failure::unreachable(error.to_string()))?;
@@ -109,7 +109,7 @@ fn kind(feature: &Feature) -> &'static str {
 }
 
 /// Maximum number of features listed in text output.
-const LISTED_MAX: usize = 50;
+const LISTED_FEATURES_MAX: usize = 50;
 
 fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
     let features = model.features();
@@ -123,7 +123,7 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
         model.hash()
     );
     let columns = [Column::Text("feature"), Column::Text("values"), Column::Text("if missing")];
-    let rows = features.iter().take(LISTED_MAX).map(|feature| {
+    let rows = features.iter().take(LISTED_FEATURES_MAX).map(|feature| {
         let values = match (&feature.kind, feature.training_range) {
             (FeatureKind::OneOf(values), _) => abbreviate_list(values),
             (FeatureKind::Code, _) => "category code".to_owned(),
@@ -134,8 +134,8 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
         vec![feature.name.clone(), values, missing.to_owned()]
     });
     out += &print::table(&columns, rows);
-    if features.len() > LISTED_MAX {
-        let more = features.len() - LISTED_MAX;
+    if features.len() > LISTED_FEATURES_MAX {
+        let more = features.len() - LISTED_FEATURES_MAX;
         writeln!(out, "  and {more} more; --json lists them all").expect("writing to a string cannot fail");
     }
     if let Some(saved_path) = saved_path {

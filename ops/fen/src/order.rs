@@ -15,12 +15,12 @@ use serde::Serialize;
 use serde_json::json;
 
 /// Changes an account's agreements on the business date. Returns a failure if the command was rejected.
-pub(crate) fn agree(
+pub(crate) fn change_agreement(
     connection: &dyn Connection,
     account: u128,
     action: AgreementAction,
 ) -> Result<CommandOutcome, Failure> {
-    require_success(fen_workflows::order::agree(connection, account, None, action)?)
+    require_success(fen_workflows::order::change_agreement(connection, account, None, action)?)
 }
 
 /// Returns a successful outcome unchanged, and converts a rejection to a failure with a remedy.
@@ -29,7 +29,7 @@ pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome,
         return Ok(outcome);
     }
     let status = &outcome.status;
-    let rejection = i18n::rejection(status).map_or_else(|| status.replace('_', " "), str::to_owned);
+    let rejection = i18n::rejection_message(status).map_or_else(|| status.replace('_', " "), str::to_owned);
     let failure = Failure::rejected(translate!("cli-common-rejected-rejection", rejection));
     let help = i18n::remedy(status);
     Err(match help {
@@ -74,29 +74,31 @@ pub(crate) fn next_step(purpose: &str, command: &str, books: &LedgerArguments) -
 }
 
 /// Looks up an account that must exist.
-pub(crate) fn account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
+pub(crate) fn require_account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
     connection.account(AccountId::new(id))?.ok_or_else(|| {
-        Failure::rejected(translate!("cli-common-account-does-not-exist", account = print::id(id)))
+        Failure::rejected(translate!("cli-common-account-does-not-exist", account = print::format_id(id)))
             .help(text!("cli-common-fen-search-accounts-lists-accounts"))
     })
 }
 
 /// Parses an amount in major units of a ledger's currency, such as `1234.50`, and returns it in minor units.
-pub(crate) fn amount(text: &str, ledger: u32) -> Result<u128, Failure> {
-    formatting::amount(text, ledger).ok_or_else(|| {
-        let example = formatting::example(ledger);
+pub(crate) fn parse_amount(text: &str, ledger: u32) -> Result<u128, Failure> {
+    formatting::parse_amount(text, ledger).ok_or_else(|| {
+        let example = formatting::example_amount(ledger);
         Failure::usage(translate!("cli-common-invalid-amount-in", text, currency = print::currency(ledger)))
             .help(translate!("cli-common-use-format-digits-and-decimal-point-without", example))
     })
 }
 
 /// Formats an amount with its currency, such as `1,234.50 CNY`.
-pub(crate) fn money(ledger: u32, minor: u128) -> String {
+pub(crate) fn format_money(ledger: u32, minor: u128) -> String {
     format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger))
 }
 
 /// Generates an unused short id for an account.
-pub(crate) fn new_number(mut is_taken: impl FnMut(u128) -> Result<bool, Failure>) -> Result<u128, Failure> {
+pub(crate) fn new_account_id(
+    mut is_taken: impl FnMut(u128) -> Result<bool, Failure>,
+) -> Result<u128, Failure> {
     loop {
         let number = short_number(new_id());
         if !is_taken(number)? {
@@ -125,18 +127,18 @@ mod tests {
 
     #[test]
     fn amounts_parse_only_as_plain_major_units() {
-        assert_eq!(amount("1234.5", 156).ok(), Some(123_450));
-        assert_eq!(amount("7", 392).ok(), Some(7));
+        assert_eq!(parse_amount("1234.5", 156).ok(), Some(123_450));
+        assert_eq!(parse_amount("7", 392).ok(), Some(7));
         for text in ["1,234.50", "1.234,50", "1.005", "-5", "", "5 CNY", "2.000"] {
-            let failure = amount(text, 156).expect_err(text).to_string();
+            let failure = parse_amount(text, 156).expect_err(text).to_string();
             assert!(failure.contains("1234.50"), "{text}: {failure}");
         }
     }
 
     #[test]
     fn generated_numbers_are_short_and_increasing() {
-        let first = new_number(|_| Ok(false)).unwrap();
-        let second = new_number(|number| Ok(number == first)).unwrap();
+        let first = new_account_id(|_| Ok(false)).unwrap();
+        let second = new_account_id(|number| Ok(number == first)).unwrap();
         assert!(
             first / 100 <= second / 100 && first != second && second < 10_u128.pow(15),
             "{first} {second}"

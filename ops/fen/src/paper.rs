@@ -9,7 +9,7 @@ use crate::calendar;
 use crate::customer;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_connection::Connection;
@@ -49,7 +49,7 @@ enum DocumentCommand {
     /// Write an account's statement.
     Statement {
         /// The account.
-        #[arg(value_parser = id)]
+        #[arg(value_parser = parse_id_or_iban)]
         account: u128,
         #[command(flatten)]
         days: PeriodArguments,
@@ -59,7 +59,7 @@ enum DocumentCommand {
     /// Write the statements of all customers who had entries in a month, a file for each account.
     Statements {
         /// The month.
-        #[arg(long, value_name = "YYYY-MM", value_parser = month)]
+        #[arg(long, value_name = "YYYY-MM", value_parser = parse_month)]
         month: (Day, Day),
         /// The output directory, such as an outbox or a print queue.
         #[arg(long, value_name = "DIR")]
@@ -77,7 +77,7 @@ enum DocumentCommand {
     /// Write the receipt of a payment.
     Receipt {
         /// The payment.
-        #[arg(value_parser = id)]
+        #[arg(value_parser = parse_id_or_iban)]
         payment: u128,
         #[command(flatten)]
         to: DocumentTarget,
@@ -85,7 +85,7 @@ enum DocumentCommand {
     /// Write a loan's schedule, with what was paid of each instalment.
     Schedule {
         /// The loan.
-        #[arg(value_parser = id)]
+        #[arg(value_parser = parse_id_or_iban)]
         loan: u128,
         #[command(flatten)]
         to: DocumentTarget,
@@ -93,7 +93,7 @@ enum DocumentCommand {
     /// Write a reminder letter to an overdue borrower.
     Reminder {
         /// The loan.
-        #[arg(value_parser = id)]
+        #[arg(value_parser = parse_id_or_iban)]
         loan: u128,
         #[command(flatten)]
         to: DocumentTarget,
@@ -101,13 +101,13 @@ enum DocumentCommand {
     /// Write the notice of a rate: of a loan, or of an account that earns interest.
     Rate {
         /// The account.
-        #[arg(value_parser = id, required_unless_present = "loan", conflicts_with = "loan")]
+        #[arg(value_parser = parse_id_or_iban, required_unless_present = "loan", conflicts_with = "loan")]
         account: Option<u128>,
         /// The loan.
-        #[arg(long, value_name = "LOAN", value_parser = id)]
+        #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
         loan: Option<u128>,
         /// The day from which the rate applies [default: the business date].
-        #[arg(long, value_name = "DATE", value_parser = day)]
+        #[arg(long, value_name = "DATE", value_parser = parse_day)]
         from: Option<Day>,
         #[command(flatten)]
         to: DocumentTarget,
@@ -118,13 +118,13 @@ enum DocumentCommand {
 #[derive(Args, Debug)]
 struct PeriodArguments {
     /// From this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Option<Day>,
     /// Up to and including this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     to: Option<Day>,
     /// One month.
-    #[arg(long, value_name = "YYYY-MM", value_parser = month, conflicts_with_all = ["from", "to"])]
+    #[arg(long, value_name = "YYYY-MM", value_parser = parse_month, conflicts_with_all = ["from", "to"])]
     month: Option<(Day, Day)>,
 }
 
@@ -162,7 +162,7 @@ struct DocumentTarget {
 }
 
 /// Parses a month and returns its first and last day.
-fn month(text: &str) -> Result<(Day, Day), String> {
+fn parse_month(text: &str) -> Result<(Day, Day), String> {
     let first = Day::parse(&format!("{text}-01"));
     let last = first.and_then(|first| first.plus_months(1)).and_then(|next| next.plus_days(-1));
     first.zip(last).ok_or_else(|| translate!("cli-paper-is-not-month-like-2026-11", text))
@@ -200,7 +200,7 @@ impl DocumentContext {
         let bank = options.books.open_with_files(options.files.clone())?;
         let settings = DocumentSettings::read_from_dir(bank.directory()).map_err(failure)?;
         Ok(Self {
-            customers: customer::file_of(&options.books)?,
+            customers: customer::customer_file_of_ledger(&options.books)?,
             language: options.language.unwrap_or_else(|| settings.default_language()),
             fonts: Fonts::new(&settings),
             folder: bank.directory().to_owned(),
@@ -241,7 +241,7 @@ impl DocumentContext {
         (format, bytes): (DocumentFormat, &[u8]),
         (path, outbox): (&Path, &SentStatements),
     ) -> Result<bool, Failure> {
-        let details = self.customers.details(fen_workflows::customer::of(account.get()))?;
+        let details = self.customers.details(fen_workflows::customer::customer_number(account.get()))?;
         let addresses = details.as_ref().map_or("", |details| details.get(DetailField::Email));
         let Some(address) = addresses.split([',', ';', '\n']).map(str::trim).find(|text| is_address(text))
         else {
@@ -361,7 +361,7 @@ fn write_statements(
         if matches!(error, DocumentError::Ledger(_) | DocumentError::Settings(_)) {
             return Err(failure(error));
         }
-        let (account, reason) = (print::id(account.get()), i18n::render(&error.message()));
+        let (account, reason) = (print::format_id(account.get()), i18n::render(&error.message()));
         eprintln!("fen: {}", translate!("cli-paper-no-statement-for-account", account, reason));
         failed.push(account);
         Ok(())

@@ -6,14 +6,14 @@ mod models;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column, count};
 use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice};
 use fen_json::report;
-use fen_json::report::date;
+use fen_json::report::format_business_date;
 use fen_workflows::formatting;
 
 /// Show the loan portfolio: risk classes, stages, ageing, non-performing ratio, provisions, vintages, and how scoring models
@@ -28,7 +28,7 @@ Figures are as of the business date. Ratios are of outstanding principal; loans 
 Scoring models are shown with approval rates, bad loans by score, and drift: how much the last month's scores differ from earlier ones.")]
 pub(crate) struct Arguments {
     /// Only this loan product.
-    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -63,7 +63,9 @@ fn to_text(portfolio: &Portfolio) -> String {
     if portfolio.products.is_empty() {
         return translate_line!("cli-portfolio-there-are-no-products");
     }
-    let as_of = portfolio.as_of.map_or_else(|| translate!("cli-portfolio-no-business-date-yet"), date);
+    let as_of = portfolio
+        .as_of
+        .map_or_else(|| translate!("cli-portfolio-no-business-date-yet"), format_business_date);
     let is_single = portfolio.products.len() == 1;
     let (listed, unused): (Vec<_>, Vec<_>) =
         portfolio.products.iter().partition(|product| is_single || is_used(product));
@@ -82,7 +84,7 @@ fn is_used(product: &ProductPortfolio) -> bool {
 
 /// Formats a share as a percentage.
 fn ratio(part: Money, total: Money) -> String {
-    formatting::ratio(part.get(), total.get())
+    formatting::format_percentage(part.get(), total.get())
 }
 
 fn product_text(product: &ProductPortfolio) -> String {
@@ -143,11 +145,11 @@ fn product_text(product: &ProductPortfolio) -> String {
         AGEING.map(|(band, _)| i18n::translate_name(band).to_owned()).to_vec(),
         &product.ageing,
     );
-    out += &vintages(product, money);
-    out + &funders(product, money)
+    out += &format_vintage_table(product, money);
+    out + &format_funder_table(product, money)
 }
 
-fn vintages(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> String {
+fn format_vintage_table(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> String {
     if product.vintages.is_empty() {
         return String::new();
     }
@@ -178,7 +180,7 @@ fn vintages(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> Stri
     String::from("\n") + &print::table(&columns, rows)
 }
 
-fn funders(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> String {
+fn format_funder_table(product: &ProductPortfolio, money: impl Fn(Money) -> String) -> String {
     if product.funders.is_empty() {
         return String::new();
     }

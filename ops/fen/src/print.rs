@@ -5,7 +5,7 @@ use crate::i18n;
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
 use fen_book::AccountId;
 pub(crate) use fen_terms::shown::{count, currency, decimal, money, plural, unsigned_money};
-pub(crate) use fen_workflows::formatting::{balance, id};
+pub(crate) use fen_workflows::formatting::{format_balance, format_id};
 
 /// A column of a table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -61,7 +61,7 @@ fn cell(text: String, column: Column) -> Cell {
 pub(crate) fn account_name(id: AccountId) -> String {
     let role = fen_ledger::control_role(id).or(fen_ledger::deposit_role(id));
     let role = role.map(|role| i18n::translate_name(role).to_owned());
-    role.or_else(|| internal_account_name(id)).unwrap_or_else(|| self::id(id.get()))
+    role.or_else(|| internal_account_name(id)).unwrap_or_else(|| format_id(id.get()))
 }
 
 /// Returns the name of an internal general ledger account. Some of these names end with a currency.
@@ -101,8 +101,8 @@ mod tests {
 
     #[test]
     fn ids_and_paths_can_be_pasted() {
-        assert_eq!(id(4711), "4711");
-        assert_eq!(id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
+        assert_eq!(format_id(4711), "4711");
+        assert_eq!(format_id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
         assert_eq!(shell_quote("./books"), "./books");
         assert_eq!(shell_quote("my books"), "'my books'");
         assert_eq!(shell_quote("anna's"), r"'anna'\''s'");

@@ -5,14 +5,14 @@
 
 mod show;
 
-use crate::exec::ExecLedger;
+use crate::exec::ExecLedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
-use fen_json::product_reply::{Term, TermSource, parse_product, terms};
+use fen_json::product_reply::{ProductTerm, TermSource, parse_product, terms};
 use fen_json::product_values::read_product;
 use fen_ledger::LedgerError;
 use fen_terms::Currency;
@@ -34,22 +34,22 @@ Exit codes: 0 in force (or valid, if only checked), 1 rejected.")]
 #[command(mut_arg("data", |data| data.help("The ledger's data directory. Created if missing")))]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Option<Action>,
+    act: Option<ProductCommand>,
     /// The product files.
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    place: ExecLedger,
+    place: ExecLedgerArguments,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum ProductCommand {
     Show(show::Arguments),
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    if let Some(Action::Show(show)) = &arguments.act {
+    if let Some(ProductCommand::Show(show)) = &arguments.act {
         return show::run(show, json);
     }
     let products: Vec<Value> = arguments.files.iter().map(|file| read(file)).collect::<Result<_, _>>()?;
@@ -85,7 +85,7 @@ pub(crate) fn print_warning(file: &Path, warning: &str) {
 }
 
 /// The paths of a loan product's amounts.
-const AMOUNTS: [&str; 9] = [
+const PRODUCT_AMOUNT_PATHS: [&str; 9] = [
     "amount_min",
     "amount_max",
     "limits.exposure",
@@ -98,7 +98,7 @@ const AMOUNTS: [&str; 9] = [
 ];
 
 /// Returns the amounts that have no decimal point although the currency has decimals, each as it is read.
-fn bare_amounts(product: &Value) -> Vec<String> {
+fn amounts_without_decimal_point(product: &Value) -> Vec<String> {
     let Some(ledger) = parse_product(product).map(|product| product.ledger.get()) else { return Vec::new() };
     if Currency::from_number(ledger).is_none_or(|currency| currency.decimals() == 0) {
         return Vec::new();
@@ -107,9 +107,9 @@ fn bare_amounts(product: &Value) -> Vec<String> {
         let value = path.split('.').fold(product, |value, name| &value[name]);
         let digits = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let minor = digits.parse::<u128>().ok().filter(|minor| *minor > 0)?;
-        Some(format!("{path} = {}", crate::order::money(ledger, minor)))
+        Some(format!("{path} = {}", crate::order::format_money(ledger, minor)))
     };
-    AMOUNTS.into_iter().filter_map(describe).collect()
+    PRODUCT_AMOUNT_PATHS.into_iter().filter_map(describe).collect()
 }
 
 /// Returns warnings for terms that are probably not interpreted as intended.
@@ -117,7 +117,8 @@ fn warnings(product: &Value) -> Vec<String> {
     let has = |name: &str| !product[name].is_null();
     let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
     let rate_period = lacks_rate_period.then(|| text!("cli-product-rate-min-and-rate-max-do-not").to_owned());
-    let amounts = Some(bare_amounts(product).join("; ")).filter(|amounts| !amounts.is_empty());
+    let amounts =
+        Some(amounts_without_decimal_point(product).join("; ")).filter(|amounts| !amounts.is_empty());
     rate_period
         .into_iter()
         .chain(amounts.map(|amounts| translate!("cli-product-bare-amounts", amounts)))
@@ -128,9 +129,9 @@ fn warnings(product: &Value) -> Vec<String> {
 fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
     let omitted = terms(&product).into_iter().filter(|term| fields[term.name].is_null());
-    let (per_loan, by_default): (Vec<Term>, Vec<Term>) =
+    let (per_loan, by_default): (Vec<ProductTerm>, Vec<ProductTerm>) =
         omitted.partition(|term| term.source == TermSource::Loan);
-    let line = |label: &str, terms: &[Term], descriptions: fn(&Term) -> String| {
+    let line = |label: &str, terms: &[ProductTerm], descriptions: fn(&ProductTerm) -> String| {
         let descriptions: Vec<String> = terms.iter().map(descriptions).collect();
         if descriptions.is_empty() {
             String::new()
@@ -138,7 +139,7 @@ fn describe_omitted_terms(fields: &Value) -> String {
             translate_line!("cli-product-labelled-line", label, descriptions = descriptions.join("; "))
         }
     };
-    let assignment = |term: &Term| format!("{} = {}", term.name, show::value(term));
+    let assignment = |term: &ProductTerm| format!("{} = {}", term.name, show::value(term));
     line(text!("cli-product-not-specified-so-default-applies"), &by_default, assignment)
         + &line(text!("cli-product-set-by-each-loan"), &per_loan, show::describe_per_loan_term)
 }
@@ -200,7 +201,7 @@ fn put(
     })
 }
 
-fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedger) -> String {
+fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedgerArguments) -> String {
     let outcome = match (location.is_memory(), status) {
         (true, _) => text!("cli-product-is-valid-it-was-only-checked-because"),
         (false, ProductStatus::Exists) => text!("cli-product-was-already-in-force"),
@@ -218,10 +219,10 @@ mod tests {
         let product =
             |ledger: u32, amount: Value| json!({"id": "1", "ledger": ledger, "limits": {"exposure": amount}});
         for bare in [json!("5000"), json!(5000)] {
-            assert_eq!(bare_amounts(&product(156, bare)), ["limits.exposure = 50.00 CNY"]);
+            assert_eq!(amounts_without_decimal_point(&product(156, bare)), ["limits.exposure = 50.00 CNY"]);
         }
         for (ledger, amount) in [(156, "5000.00"), (156, "0"), (392, "5000")] {
-            assert_eq!(bare_amounts(&product(ledger, json!(amount))), [""; 0], "{amount}");
+            assert_eq!(amounts_without_decimal_point(&product(ledger, json!(amount))), [""; 0], "{amount}");
         }
     }
 }

@@ -7,14 +7,15 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 /// The samples per second of CPU time. Not 100, which would be in phase with periodic work.
-const FREQUENCY: i32 = 99;
+const SAMPLING_FREQUENCY_HZ: i32 = 99;
 /// Libraries in which a sample is skipped, because unwinding there can deadlock.
 const SKIPPED_LIBRARIES: [&str; 4] = ["libc", "libgcc", "pthread", "vdso"];
 
 /// Samples the process for a duration. Fails while another profile is in progress.
 pub(crate) fn profile(duration: Duration) -> Result<String, String> {
     let describe = |error: pprof::Error| format!("cannot take a CPU profile: {error}");
-    let builder = pprof::ProfilerGuardBuilder::default().frequency(FREQUENCY).blocklist(&SKIPPED_LIBRARIES);
+    let builder =
+        pprof::ProfilerGuardBuilder::default().frequency(SAMPLING_FREQUENCY_HZ).blocklist(&SKIPPED_LIBRARIES);
     let guard = builder.build().map_err(describe)?;
     std::thread::sleep(duration);
     let report = guard.report().build().map_err(describe)?;

@@ -36,11 +36,11 @@ use std::path::{Path, PathBuf};
   fen proof check 4711.tlog-proof --key retail.key.pub")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    what: Action,
+    what: ProofCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum ProofCommand {
     Key(key::Arguments),
     Digest(digest::Arguments),
     Make(make::Arguments),
@@ -50,10 +50,10 @@ enum Action {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        Action::Key(arguments) => key::run(arguments, json),
-        Action::Digest(arguments) => digest::run(arguments, json),
-        Action::Make(arguments) => make::run(arguments, json),
-        Action::Check(arguments) => check::run(arguments, json),
+        ProofCommand::Key(arguments) => key::run(arguments, json),
+        ProofCommand::Digest(arguments) => digest::run(arguments, json),
+        ProofCommand::Make(arguments) => make::run(arguments, json),
+        ProofCommand::Check(arguments) => check::run(arguments, json),
     }
 }
 

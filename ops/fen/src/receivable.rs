@@ -4,8 +4,11 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::{day, id};
-use crate::order::{account, agree, amount, money, new_id, new_number_in_slot, next_step, print_outcome};
+use crate::ids::{parse_day, parse_id_or_iban};
+use crate::order::{
+    change_agreement, format_money, new_id, new_number_in_slot, next_step, parse_amount, print_outcome,
+    require_account,
+};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -13,7 +16,7 @@ use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, Receiva
 use fen_book::{AccountId, Amount};
 use fen_connection::{Connection, report_query};
 use fen_json::receivables::ReceivableResponse;
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_terms::{Day, Percent};
 use fen_workflows::input;
 use serde_json::json;
@@ -31,18 +34,18 @@ When `fen day-end run` closes the due date, the buyer's account pays everyone wh
 Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    act: Action,
+    act: ReceivableCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
-    Confirm(Confirm),
-    Pass(Pass),
+enum ReceivableCommand {
+    Confirm(ConfirmReceivableArguments),
+    Pass(AssignReceivableArguments),
     Sell(SellReceivableArgs),
     /// Show who holds a receivable, and how it changed hands.
     Show {
         /// The receivable's id.
-        #[arg(value_name = "RECEIVABLE", value_parser = id)]
+        #[arg(value_name = "RECEIVABLE", value_parser = parse_id_or_iban)]
         receivable: u128,
         #[command(flatten)]
         books: LedgerArguments,
@@ -50,7 +53,7 @@ enum Action {
     /// List the receivables that an account owes, holds or has held.
     List {
         /// The account.
-        #[arg(value_name = "ACCOUNT", value_parser = id)]
+        #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
         account: u128,
         #[command(flatten)]
         books: LedgerArguments,
@@ -59,27 +62,27 @@ enum Action {
 
 /// Confirm a receivable: what a buyer owes a supplier, and by which day.
 #[derive(Args, Debug)]
-struct Confirm {
+struct ConfirmReceivableArguments {
     /// The buyer's account, which pays (the debtor).
-    #[arg(value_name = "DEBTOR", value_parser = id)]
+    #[arg(value_name = "DEBTOR", value_parser = parse_id_or_iban)]
     debtor: u128,
     /// The supplier's account, which holds the receivable first.
-    #[arg(value_name = "SUPPLIER", value_parser = id)]
+    #[arg(value_name = "SUPPLIER", value_parser = parse_id_or_iban)]
     supplier: u128,
     /// The amount, such as 1000000.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The due date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     due: Day,
     /// Penalty interest on late payment, in per cent per year of 360 days.
-    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     penalty_rate: Option<Percent>,
     /// The loan product into which the bank's part is converted if the buyer does not pay by the due date.
-    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     overdue_product: Option<u128>,
     /// The receivable's id [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -87,7 +90,7 @@ struct Confirm {
 
 /// Transfer part of a receivable to another account, as payment.
 #[derive(Args, Debug)]
-struct Pass {
+struct AssignReceivableArguments {
     #[command(flatten)]
     part: ReceivablePart,
 }
@@ -102,7 +105,7 @@ struct SellReceivableArgs {
     #[arg(long, value_name = "AMOUNT")]
     price: Option<String>,
     /// The discount rate instead of a price, in per cent per year of 360 days until the due date.
-    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     rate: Option<Percent>,
 }
 
@@ -110,13 +113,13 @@ struct SellReceivableArgs {
 #[derive(Args, Debug)]
 struct ReceivablePart {
     /// The receivable's id.
-    #[arg(value_name = "RECEIVABLE", value_parser = id)]
+    #[arg(value_name = "RECEIVABLE", value_parser = parse_id_or_iban)]
     receivable: u128,
     /// The account that holds the part.
-    #[arg(value_name = "FROM", value_parser = id)]
+    #[arg(value_name = "FROM", value_parser = parse_id_or_iban)]
     from: u128,
     /// The receiving account.
-    #[arg(value_name = "TO", value_parser = id)]
+    #[arg(value_name = "TO", value_parser = parse_id_or_iban)]
     to: u128,
     /// The amount of the receivable that changes hands.
     #[arg(value_name = "AMOUNT")]
@@ -125,32 +128,32 @@ struct ReceivablePart {
     #[arg(long)]
     recourse: bool,
     /// An id for this order, which makes it safe to repeat [default: a new one].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
-fn percent(text: &str) -> Result<Percent, String> {
+fn parse_percent(text: &str) -> Result<Percent, String> {
     Percent::parse(text).ok_or_else(|| translate!("cli-receivable-is-not-rate-like-3-6", text))
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Action::Confirm(options) => confirm(options, json),
-        Action::Pass(options) => pass(&options.part, json),
-        Action::Sell(options) => sell(options, json),
-        Action::Show { receivable, books } => show(*receivable, books.open()?.as_ref(), json),
-        Action::List { account, books } => list(*account, books.open()?.as_ref(), json),
+        ReceivableCommand::Confirm(options) => confirm(options, json),
+        ReceivableCommand::Pass(options) => assign_part(&options.part, json),
+        ReceivableCommand::Sell(options) => sell(options, json),
+        ReceivableCommand::Show { receivable, books } => show(*receivable, books.open()?.as_ref(), json),
+        ReceivableCommand::List { account, books } => list(*account, books.open()?.as_ref(), json),
     }
 }
 
-fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
-    let Confirm { debtor, supplier, due, books, .. } = options;
+fn confirm(options: &ConfirmReceivableArguments, json: bool) -> Result<Exit, Failure> {
+    let ConfirmReceivableArguments { debtor, supplier, due, books, .. } = options;
     let connection = books.open()?;
-    let ledger = account(connection.as_ref(), *debtor)?.ledger.get();
-    let amount = amount(&options.amount, ledger)?;
+    let ledger = require_account(connection.as_ref(), *debtor)?.ledger.get();
+    let amount = parse_amount(&options.amount, ledger)?;
     let id = match options.id {
         Some(id) => id,
         None => new_number_in_slot(*debtor, |id| Ok(look_up(connection.as_ref(), id)?.is_some()))?,
@@ -165,14 +168,14 @@ fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
             product_id: options.overdue_product.unwrap_or(0),
         },
     };
-    let outcome = agree(connection.as_ref(), *debtor, on_receivable(id, act))?;
-    let name = print::id(id);
+    let outcome = change_agreement(connection.as_ref(), *debtor, on_receivable(id, act))?;
+    let name = print::format_id(id);
     let message = translate!(
         "cli-receivable-receivable-owes-to-due-on",
         receivable = name,
-        debtor = print::id(*debtor),
-        amount = money(ledger, amount),
-        supplier = print::id(*supplier),
+        debtor = print::format_id(*debtor),
+        amount = format_money(ledger, amount),
+        supplier = print::format_id(*supplier),
         due,
         next_step = next_step(text!("cli-common-to-view-it"), &format!("receivable show {name}"), books)
     );
@@ -187,7 +190,7 @@ fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<R
     look_up(connection, receivable)?.ok_or_else(|| {
         Failure::rejected(translate!(
             "cli-receivable-receivable-does-not-exist",
-            receivable = print::id(receivable)
+            receivable = print::format_id(receivable)
         ))
         .help(text!("cli-receivable-fen-receivable-list-account-lists-what-account"))
     })
@@ -210,18 +213,18 @@ fn assignment(part: &ReceivablePart, id: u128, amount: u128) -> Passing {
     }
 }
 
-fn pass(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
+fn assign_part(part: &ReceivablePart, json: bool) -> Result<Exit, Failure> {
     let connection = part.books.open()?;
     let ledger = require_receivable(connection.as_ref(), part.receivable)?.ledger;
-    let amount = amount(&part.amount, ledger)?;
+    let amount = parse_amount(&part.amount, ledger)?;
     let id = part.id.unwrap_or_else(new_id);
     let act = ReceivableAction::Pass(assignment(part, id, amount));
-    let outcome = agree(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
+    let outcome = change_agreement(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
     let message = translate!(
         "cli-receivable-holds-of-receivable-now",
-        part = print::id(part.to),
-        amount = money(ledger, amount),
-        receivable = print::id(part.receivable)
+        part = print::format_id(part.to),
+        amount = format_money(ledger, amount),
+        receivable = print::format_id(part.receivable)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -231,22 +234,22 @@ fn sell(options: &SellReceivableArgs, json: bool) -> Result<Exit, Failure> {
     let connection = part.books.open()?;
     let document = require_receivable(connection.as_ref(), part.receivable)?;
     let ledger = document.ledger;
-    let amount = amount(&part.amount, ledger)?;
+    let amount = parse_amount(&part.amount, ledger)?;
     let price = match (&options.price, options.rate) {
-        (Some(price), _) => crate::order::amount(price, ledger)?,
+        (Some(price), _) => crate::order::parse_amount(price, ledger)?,
         (None, Some(rate)) => discounted_amount(amount, rate, days_left(connection.as_ref(), &document)?)?,
         (None, None) => amount,
     };
     let id = part.id.unwrap_or_else(new_id);
     let act = ReceivableAction::Sell { passing: assignment(part, id, amount), price: Amount::new(price) };
-    let outcome = agree(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
+    let outcome = change_agreement(connection.as_ref(), 0, on_receivable(part.receivable, act))?;
     let message = translate!(
         "cli-receivable-paid-to-for-of-receivable",
-        part = print::id(part.to),
-        price = money(ledger, price),
-        id = print::id(part.from),
-        amount = money(ledger, amount),
-        receivable = print::id(part.receivable)
+        part = print::format_id(part.to),
+        price = format_money(ledger, price),
+        id = print::format_id(part.from),
+        amount = format_money(ledger, amount),
+        receivable = print::format_id(part.receivable)
     );
     print_outcome(&outcome, &[("id", id), ("price", price)], &message, json)
 }
@@ -279,7 +282,7 @@ fn discounted_amount(amount: u128, rate: Percent, days: u128) -> Result<u128, Fa
 
 /// Formats an id from a response for display.
 fn display_id(id: &str) -> String {
-    id.parse().map_or_else(|_| id.to_owned(), print::id)
+    id.parse().map_or_else(|_| id.to_owned(), print::format_id)
 }
 
 fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
@@ -289,13 +292,13 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
         return Ok(Exit::Done);
     }
     let ledger = document.ledger;
-    let money = |minor: Minor<u128>| print::unsigned_money(ledger, minor.0);
+    let money = |minor: MinorUnits<u128>| print::unsigned_money(ledger, minor.0);
     let penalty = document.penalty_rate.as_ref();
     let penalty =
         penalty.map_or(String::new(), |rate| translate!("cli-receivable-year-on-late-payments", rate));
     let headline = translate_line!(
         "cli-receivable-receivable-owes-due-on",
-        receivable = print::id(receivable),
+        receivable = print::format_id(receivable),
         debtor_account_id = display_id(&document.debtor_account_id),
         amount = money(document.amount),
         currency = print::currency(ledger),
@@ -369,7 +372,7 @@ fn describe_status(document: &ReceivableResponse) -> String {
 }
 
 fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    crate::order::account(connection, account)?;
+    crate::order::require_account(connection, account)?;
     let documents = connection.run_report(report_query::AccountReceivables(AccountId::new(account)))?;
     if json {
         print_stdout(&format!("{}\n", json!(documents)))?;
@@ -378,7 +381,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
     if documents.is_empty() {
         print_stdout(&translate_line!(
             "cli-receivable-account-neither-owes-nor-holds-any-receivable",
-            account = print::id(account)
+            account = print::format_id(account)
         ))?;
         return Ok(Exit::Done);
     }

@@ -3,8 +3,8 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
-use crate::order::{account, agree, amount, money, next_step, print_outcome};
+use crate::ids::{parse_day, parse_id_or_iban};
+use crate::order::{change_agreement, format_money, next_step, parse_amount, print_outcome, require_account};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum RuleCommand {
-    Set(Box<Set>),
+    Set(Box<SetSpendingRuleArguments>),
     /// Remove an account's spending rule.
     End(AccountArguments),
     /// Show an account's spending rule and holds, and what was spent.
@@ -43,7 +43,7 @@ enum RuleCommand {
 #[derive(Args, Debug)]
 struct AccountArguments {
     /// The account.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     #[command(flatten)]
     books: LedgerArguments,
@@ -51,20 +51,20 @@ struct AccountArguments {
 
 /// Set an account's spending rule. It replaces the present one, and counts spending from zero.
 #[derive(Args, Debug)]
-struct Set {
+struct SetSpendingRuleArguments {
     #[command(flatten)]
     one: AccountArguments,
     /// Allow payments to this account. Can be repeated.
-    #[arg(long = "payee", value_name = "ACCOUNT", value_parser = id)]
+    #[arg(long = "payee", value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     payees: Vec<u128>,
     /// Allow payments to accounts with this code. Can be repeated.
     #[arg(long = "payee-code", value_name = "CODE")]
     payee_codes: Vec<u16>,
     /// Allow payments from this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Option<Day>,
     /// Allow payments up to and including this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     until: Option<Day>,
     /// The most per payment.
     #[arg(long, value_name = "AMOUNT")]
@@ -79,7 +79,7 @@ struct Set {
     #[arg(long, value_name = "COUNT")]
     payments_max: Option<u32>,
     /// With --until: the account that gets the remaining money after that date.
-    #[arg(long, value_name = "ACCOUNT", value_parser = id, requires = "until")]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban, requires = "until")]
     rest_to: Option<u128>,
 }
 
@@ -92,7 +92,7 @@ struct Set {
 
 `fen rule show` lists an account's holds.
 Exit codes: 0 done, 1 rejected, 3 the ledger cannot be opened.")]
-pub(crate) struct Hold {
+pub(crate) struct HoldArguments {
     #[command(subcommand)]
     act: HoldCommand,
 }
@@ -107,10 +107,10 @@ enum HoldCommand {
         #[arg(value_name = "AMOUNT")]
         amount: Option<String>,
         /// A number for this hold, such as the court order's.
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         reference: u128,
         /// An account whose holder must agree before the hold is released. Can be repeated.
-        #[arg(long = "released-by", value_name = "ID", value_parser = id)]
+        #[arg(long = "released-by", value_name = "ID", value_parser = parse_id_or_iban)]
         released_by: Vec<u128>,
     },
     /// Release a hold, or record one party's agreement.
@@ -121,10 +121,10 @@ enum HoldCommand {
         #[arg(long, value_name = "AMOUNT")]
         left: Option<String>,
         /// The hold's number.
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         reference: u128,
         /// The account whose holder agrees, if the hold needs agreement.
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         by: Option<u128>,
     },
 }
@@ -135,9 +135,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         RuleCommand::Set(request) => set(request, json),
         RuleCommand::End(AccountArguments { account, books }) => {
             let connection = books.open()?;
-            let outcome = agree(connection.as_ref(), *account, AgreementAction::EndRule)?;
+            let outcome = change_agreement(connection.as_ref(), *account, AgreementAction::EndRule)?;
             let message =
-                translate!("cli-rule-removed-spending-rule-of-account", account = print::id(*account));
+                translate!("cli-rule-removed-spending-rule-of-account", account = print::format_id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         RuleCommand::Show(AccountArguments { account, books }) => {
@@ -150,12 +150,13 @@ fn account_ids(ids: &[u128]) -> Vec<AccountId> {
     ids.iter().copied().map(AccountId::new).collect()
 }
 
-fn set(request: &Set, json: bool) -> Result<Exit, Failure> {
+fn set(request: &SetSpendingRuleArguments, json: bool) -> Result<Exit, Failure> {
     let AccountArguments { account: id, books } = &request.one;
     let connection = books.open()?;
-    let ledger = account(connection.as_ref(), *id)?.ledger.get();
-    let parse_limit =
-        |text: &Option<String>| text.as_ref().map(|text| amount(text, ledger).map(Amount::new)).transpose();
+    let ledger = require_account(connection.as_ref(), *id)?.ledger.get();
+    let parse_limit = |text: &Option<String>| {
+        text.as_ref().map(|text| parse_amount(text, ledger).map(Amount::new)).transpose()
+    };
     let rule = SpendingRule {
         payees: account_ids(&request.payees),
         payee_codes: request.payee_codes.iter().copied().map(Code::new).collect(),
@@ -171,23 +172,24 @@ fn set(request: &Set, json: bool) -> Result<Exit, Failure> {
         return Err(Failure::usage(text!("cli-rule-rule-has-no-conditions"))
             .help(text!("cli-rule-specify-allowed-payees")));
     }
-    let outcome = agree(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
-    let name = print::id(*id);
+    let outcome = change_agreement(connection.as_ref(), *id, AgreementAction::SetRule(Box::new(rule)))?;
+    let name = print::format_id(*id);
     let next = next_step(text!("cli-common-to-view-it"), &format!("rule show {name}"), books);
     let message = translate!("cli-rule-spending-rule-now-applies-to-account", account = name, next);
     print_outcome(&outcome, &[("account_id", *id)], &message, json)
 }
 
 /// Runs `fen hold`.
-pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn hold(arguments: &HoldArguments, json: bool) -> Result<Exit, Failure> {
     let (target, text, reference) = match &arguments.act {
         HoldCommand::Place { one: target, amount, reference, .. } => (target, amount, *reference),
         HoldCommand::Release { one: target, left, reference, .. } => (target, left, *reference),
     };
     let connection = target.books.open()?;
-    let ledger = account(connection.as_ref(), target.account)?.ledger.get();
-    let minor = text.as_ref().map(|text| amount(text, ledger)).transpose()?;
-    let (name, formatted_amount) = (print::id(target.account), minor.map(|minor| money(ledger, minor)));
+    let ledger = require_account(connection.as_ref(), target.account)?.ledger.get();
+    let minor = text.as_ref().map(|text| parse_amount(text, ledger)).transpose()?;
+    let (name, formatted_amount) =
+        (print::format_id(target.account), minor.map(|minor| format_money(ledger, minor)));
     let amount = minor.map(Amount::new);
     let (action, message) = match &arguments.act {
         HoldCommand::Place { released_by, .. } => (
@@ -206,13 +208,16 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
         HoldCommand::Release { by, .. } => {
             let exception =
                 formatted_amount.map(|left| translate!("cli-rule-except-left", left)).unwrap_or_default();
-            let held =
-                translate!("cli-rule-hold-of-account", reference = print::id(reference), account = name);
+            let held = translate!(
+                "cli-rule-hold-of-account",
+                reference = print::format_id(reference),
+                account = name
+            );
             let message = match by {
                 Some(by) => translate!(
                     "cli-rule-agrees-to-release-all-funds-they-become",
                     held,
-                    agrees = print::id(*by),
+                    agrees = print::format_id(*by),
                     exception
                 ),
                 None => translate!("cli-rule-released-all-funds", held, exception),
@@ -221,25 +226,25 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
             (AgreementAction::Release { reference, left, by: by.map(AccountId::new) }, message)
         }
     };
-    let outcome = agree(connection.as_ref(), target.account, action)?;
+    let outcome = change_agreement(connection.as_ref(), target.account, action)?;
     let next = next_step(text!("cli-rule-to-list-holds"), &format!("rule show {name}"), &target.books);
     print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
 }
 
 fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
-    let ledger = account(connection, id)?.ledger.get();
+    let ledger = require_account(connection, id)?.ledger.get();
     let agreements = connection.run_report(report_query::Rules(vec![AccountId::new(id)]))?.pop().flatten();
     if json {
         print_stdout(&format!("{}\n", json!(agreements)))?;
         return Ok(Exit::Done);
     }
-    let name = print::id(id);
+    let name = print::format_id(id);
     let Some(AgreementsResponse { rule, holds, .. }) = agreements else {
         print_stdout(&translate_line!("cli-rule-account-has-no-spending-rule-and-no", account = name))?;
         return Ok(Exit::Done);
     };
     let money = |minor: u128| print::unsigned_money(ledger, minor);
-    let format_id = |id: &String| id.parse().map_or_else(|_| id.clone(), print::id);
+    let format_id = |id: &String| id.parse().map_or_else(|_| id.clone(), print::format_id);
     let join_list = |id_strings: Vec<String>| (!id_strings.is_empty()).then(|| id_strings.join(", "));
     let rows = rule.map(|rule| {
         let codes = rule.payee_codes.iter().map(ToString::to_string).collect();

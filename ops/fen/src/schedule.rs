@@ -8,7 +8,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print::{self, Column};
 use clap::Args;
-use fen_json::terms::terms;
+use fen_json::terms::parse_loan_terms;
 use fen_json::{FieldError, parse};
 use fen_tabular::read_document;
 use fen_terms::{AnnualCost, Currency, Money, Schedule, schedule};
@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
             .help(text!("cli-schedule-fen-schedule-help-shows-example-terms"))
     })?;
-    let (terms, currency) = terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
+    let (terms, currency) = parse_loan_terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let schedule = schedule(&terms).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
             "loan",

@@ -144,7 +144,7 @@ fn screen_customers(lists: &ListArguments, books: &LedgerArguments, json: bool) 
     let screener = lists.load()?;
     let _ledger = books.open()?;
     let (mut names, mut customers) = (Vec::new(), 0_u64);
-    customer::file_of(books)?.for_each_customer(&mut |customer, details| {
+    customer::customer_file_of_ledger(books)?.for_each_customer(&mut |customer, details| {
         let texts = [DetailField::Name, DetailField::OtherName].map(|field| details.get(field));
         let count = names.len();
         names.extend(

@@ -41,12 +41,12 @@ enum SearchCommand {
     #[command(after_help = "Examples:
   fen search transfers --data ./books --account 1001 --amount 100000.. --from 2026-03-01 --newest
   fen search transfers --data ./books --reference 4711")]
-    Transfers(Box<Transfers>),
+    Transfers(Box<TransferSearchArguments>),
     /// Search accounts as they are now, in order of opening
     #[command(after_help = "Examples:
   fen search accounts --data ./books --customer 77
   fen search accounts --data ./books --credits-posted 1.. --flag closed")]
-    Accounts(Box<AccountsSearch>),
+    Accounts(Box<AccountSearchArguments>),
 }
 
 /// The page of results, and the ledger to search.
@@ -64,33 +64,33 @@ struct SearchPage {
     #[arg(long, value_name = "CURSOR")]
     after: Option<String>,
     /// Booked or opened from this business date.
-    #[arg(long, value_name = "DATE", value_parser = ids::day)]
+    #[arg(long, value_name = "DATE", value_parser = ids::parse_day)]
     from: Option<Day>,
     /// Up to and including this business date.
-    #[arg(long, value_name = "DATE", value_parser = ids::day)]
+    #[arg(long, value_name = "DATE", value_parser = ids::parse_day)]
     to: Option<Day>,
 }
 
 /// The fields that transfers and accounts share.
 #[derive(Args, Debug)]
-struct Shared {
+struct CommonSearchFilters {
     /// The id.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::ids)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_id_range)]
     id: Option<Bounds<u128>>,
     /// The reference (`user_data_128`): the client's own, or the loan that a transfer belongs to.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::ids)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_id_range)]
     reference: Option<Bounds<u128>>,
     /// The client's own.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u64>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u64>)]
     user_data_64: Option<Bounds<u64>>,
     /// The client's own.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u32>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u32>)]
     user_data_32: Option<Bounds<u32>>,
     /// The ledger: a currency's ISO 4217 number, such as 156.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u32>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u32>)]
     ledger: Option<Bounds<u32>>,
     /// The code.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u16>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u16>)]
     code: Option<Bounds<u16>>,
     /// Must have this flag. Can be repeated.
     #[arg(long, value_name = "FLAG")]
@@ -101,51 +101,51 @@ struct Shared {
 }
 
 #[derive(Args, Debug)]
-struct Transfers {
+struct TransferSearchArguments {
     #[command(flatten)]
     page: SearchPage,
     #[command(flatten)]
-    shared: Shared,
+    shared: CommonSearchFilters,
     /// The debited or credited account.
-    #[arg(long, value_parser = ids::id)]
+    #[arg(long, value_parser = ids::parse_id_or_iban)]
     account: Option<u128>,
     /// The debited account.
-    #[arg(long, value_parser = ids::id)]
+    #[arg(long, value_parser = ids::parse_id_or_iban)]
     debit: Option<u128>,
     /// The credited account.
-    #[arg(long, value_parser = ids::id)]
+    #[arg(long, value_parser = ids::parse_id_or_iban)]
     credit: Option<u128>,
     /// The amount, in minor units.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u128>)]
     amount: Option<Bounds<u128>>,
     /// The reservation that the transfer posts or voids.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::ids)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_id_range)]
     pending: Option<Bounds<u128>>,
     /// The reservation's timeout, in seconds.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u32>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u32>)]
     timeout: Option<Bounds<u32>>,
 }
 
 #[derive(Args, Debug)]
-struct AccountsSearch {
+struct AccountSearchArguments {
     #[command(flatten)]
     page: SearchPage,
     #[command(flatten)]
-    shared: Shared,
+    shared: CommonSearchFilters,
     /// The customer's number: the upper half of an account's id, or all of a short id.
     #[arg(long)]
     customer: Option<u64>,
     /// Reserved debits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u128>)]
     debits_pending: Option<Bounds<u128>>,
     /// Posted debits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u128>)]
     debits_posted: Option<Bounds<u128>>,
     /// Reserved credits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u128>)]
     credits_pending: Option<Bounds<u128>>,
     /// Posted credits.
-    #[arg(long, value_name = "RANGE", value_parser = ranges::integers::<u128>)]
+    #[arg(long, value_name = "RANGE", value_parser = ranges::parse_integer_range::<u128>)]
     credits_posted: Option<Bounds<u128>>,
 }
 
@@ -155,7 +155,7 @@ fn parse_flags<T: Copy>(
     none: T,
     with: impl Fn(T, T) -> T,
 ) -> Result<T, Failure> {
-    ranges::flags(names.iter().map(String::as_str), known, none, with).map_err(Failure::usage)
+    ranges::parse_flag_names(names.iter().map(String::as_str), known, none, with).map_err(Failure::usage)
 }
 
 fn bounds<T: PartialOrd + Copy, U: PartialOrd + Copy>(
@@ -185,13 +185,13 @@ impl SearchPage {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.what {
-        SearchCommand::Transfers(request) => transfers(request, json),
-        SearchCommand::Accounts(request) => accounts(request, json),
+        SearchCommand::Transfers(request) => search_transfers(request, json),
+        SearchCommand::Accounts(request) => search_accounts(request, json),
     }
 }
 
-fn transfers(request: &Transfers, json: bool) -> Result<Exit, Failure> {
-    let Transfers { page, shared, .. } = request;
+fn search_transfers(request: &TransferSearchArguments, json: bool) -> Result<Exit, Failure> {
+    let TransferSearchArguments { page, shared, .. } = request;
     let flags = |names: &[String]| {
         parse_flags(names, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with)
     };
@@ -251,8 +251,8 @@ fn transfers(request: &Transfers, json: bool) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-fn accounts(request: &AccountsSearch, json: bool) -> Result<Exit, Failure> {
-    let AccountsSearch { page, shared, .. } = request;
+fn search_accounts(request: &AccountSearchArguments, json: bool) -> Result<Exit, Failure> {
+    let AccountSearchArguments { page, shared, .. } = request;
     let flags =
         |names: &[String]| parse_flags(names, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
     let (with, without) = (flags(&shared.flag)?, flags(&shared.without)?);

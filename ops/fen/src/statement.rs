@@ -7,19 +7,19 @@ use crate::books::LedgerArguments;
 use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::print::{self, Column};
 use clap::{Args, ValueEnum};
 use fen_connection::Connection;
 use fen_json::report;
-use fen_json::report::date;
+use fen_json::report::format_business_date;
 use fen_ledger::{
     AccountId, Balances, BusinessDate, Direction, LedgerCode, Period, Statement, StatementLine,
     StatementQuery, Transfer, TransferFlags, TransferId,
 };
 use fen_payments::texts::RemittanceStore;
 use fen_terms::Day;
-use fen_workflows::files::reason;
+use fen_workflows::files::payment_narrative;
 use fen_workflows::interbank;
 
 /// Print the statement of an account or a loan.
@@ -36,18 +36,18 @@ shown with the payee's name and remittance information. For one of the bank's ow
 Exits 1 if part of the history is corrupt: that part is reported, and the rest is printed.")]
 pub(crate) struct Arguments {
     /// The account: decimal, 0x hexadecimal or a UUID.
-    #[arg(required_unless_present = "loan", conflicts_with = "loan", value_parser = id)]
+    #[arg(required_unless_present = "loan", conflicts_with = "loan", value_parser = parse_id_or_iban)]
     account: Option<u128>,
     /// Print a loan's statement instead.
-    #[arg(long, value_name = "LOAN", value_parser = id)]
+    #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
     /// From this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Option<Day>,
     /// Up to and including this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     to: Option<Day>,
     /// Which date --from and --to select by.
     #[arg(long, value_enum, default_value_t = DateBasis::Booked)]
@@ -147,7 +147,7 @@ fn period(arguments: &Arguments) -> Result<Period, Failure> {
 }
 
 /// Formats credits minus debits, marked Cr or Dr.
-fn net(ledger: LedgerCode, balances: &Balances) -> String {
+fn format_net_balance(ledger: LedgerCode, balances: &Balances) -> String {
     let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
     let minor = debits.abs_diff(credits);
     let side = if credits >= debits { text!("cli-common-cr") } else { text!("cli-common-dr") };
@@ -158,9 +158,10 @@ fn net(ledger: LedgerCode, balances: &Balances) -> String {
 /// was paid.
 pub(crate) fn describe(transfer: &Transfer) -> String {
     let flags = transfer.flags;
-    let term = |name: &str| fen_workflows::language::term(i18n::language(), name);
-    let external = interbank::interbank_payment(transfer).map(|(name, id)| format!("{} {id}", term(name)));
-    let external = external.or_else(|| interbank::card_payment(transfer).map(term));
+    let term = |name: &str| fen_workflows::language::localize_term(i18n::language(), name);
+    let external =
+        interbank::describe_interbank_payment(transfer).map(|(name, id)| format!("{} {id}", term(name)));
+    let external = external.or_else(|| interbank::describe_card_payment(transfer).map(term));
     if flags.contains(TransferFlags::PENDING) {
         translate!("cli-common-reserved")
     } else if let Some(external) = external.filter(|_| !flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
@@ -169,13 +170,17 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
     } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
         translate!(
             "cli-statement-posts-reservation-reservation",
-            reservation = print::id(transfer.pending_id.get())
+            reservation = print::format_id(transfer.pending_id.get())
         )
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
-        translate!("cli-statement-released-pending-id", pending_id = print::id(transfer.pending_id.get()))
+        translate!(
+            "cli-statement-released-pending-id",
+            pending_id = print::format_id(transfer.pending_id.get())
+        )
     } else {
         let describe_loan_posting = |event: &str| {
-            let part = [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(part);
+            let part =
+                [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(loan_component);
             let part =
                 part.map(|part| format!("{}{part}", text!("cli-common-list-separator"))).unwrap_or_default();
             // A day-end posting for all loans of a product belongs to no single loan.
@@ -188,7 +193,7 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
             }
             translate!(
                 "cli-statement-loan-loan-event-part",
-                loan = print::id(transfer.user_data_128),
+                loan = print::format_id(transfer.user_data_128),
                 event = i18n::translate_name(event),
                 part
             )
@@ -206,12 +211,12 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
 fn describe_payment(transfer: &Transfer) -> String {
     let reference = transfer.user_data_128;
     if fen_payments::ids::is_reversal(transfer) {
-        return translate!("cli-statement-reverses-reference", reference = print::id(reference));
+        return translate!("cli-statement-reverses-reference", reference = print::format_id(reference));
     }
     if let Some(event) = fen_ledger::receivable_posting(transfer) {
         return translate!(
             "cli-statement-receivable-receivable-event",
-            receivable = print::id(reference),
+            receivable = print::format_id(reference),
             event = i18n::translate_name(event)
         );
     }
@@ -228,7 +233,7 @@ fn describe_payment(transfer: &Transfer) -> String {
 }
 
 /// Returns the loan component that a control account represents.
-fn part(account: AccountId) -> Option<&'static str> {
+fn loan_component(account: AccountId) -> Option<&'static str> {
     Some(match fen_ledger::control_role(account)? {
         "principal" => text!("cli-common-principal"),
         "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => {
@@ -252,7 +257,7 @@ pub(crate) fn counterparty(account: AccountId) -> String {
     }
     let own = fen_ledger::bank_account(account)
         .map(|number| translate!("cli-statement-bank-account", account = number));
-    own.or_else(|| print::internal_account_name(account)).unwrap_or_else(|| print::id(account.get()))
+    own.or_else(|| print::internal_account_name(account)).unwrap_or_else(|| print::format_id(account.get()))
 }
 
 fn format_statement(
@@ -279,8 +284,10 @@ fn format_statement(
     let balance_row = |name: &str, balances: Option<Balances>| {
         let mut row = vec![String::new(); columns.len()];
         name.clone_into(&mut row[2]);
-        row[7] = balances
-            .map_or_else(|| translate!("cli-statement-cannot-be-read"), |balances| net(ledger, &balances));
+        row[7] = balances.map_or_else(
+            || translate!("cli-statement-cannot-be-read"),
+            |balances| format_net_balance(ledger, &balances),
+        );
         row
     };
     let (opening, closing) = (
@@ -292,7 +299,8 @@ fn format_statement(
         Direction::NewestFirst => (closing, opening),
     };
     let lines = statement.lines.iter().enumerate().map(|(index, line)| {
-        let reason = reason(remittances.for_line(line), line.transfer.credit_account_id == account.id);
+        let reason =
+            payment_narrative(remittances.for_line(line), line.transfer.credit_account_id == account.id);
         let mut row = row(line, account.id, ledger, reason);
         row.extend(requester_names.get(index).map(|requester| format_requester(requester.as_deref())));
         row
@@ -300,7 +308,7 @@ fn format_statement(
     let rows = std::iter::once(above).chain(lines).chain(std::iter::once(below));
     let mut out = translate_line!(
         "cli-statement-account-account-currency",
-        account = print::id(account.id.get()),
+        account = print::format_id(account.id.get()),
         currency = print::currency(ledger.get())
     ) + "\n";
     out.push_str(&print::table(&columns, rows));
@@ -319,8 +327,8 @@ fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Opt
     let (debit, credit) = if is_debit { (amount, String::new()) } else { (String::new(), amount) };
     let other = if is_debit { transfer.credit_account_id } else { transfer.debit_account_id };
     vec![
-        date(line.booked_on),
-        date(line.value_on),
+        format_business_date(line.booked_on),
+        format_business_date(line.value_on),
         match reason {
             Some(reason) if fen_ledger::loan_posting(transfer).is_some() => {
                 format!("{}: {reason}", describe(transfer))
@@ -332,7 +340,7 @@ fn row(line: &StatementLine, account: AccountId, ledger: LedgerCode, reason: Opt
         counterparty(other),
         debit,
         credit,
-        net(ledger, &line.balances),
+        format_net_balance(ledger, &line.balances),
     ]
 }
 
@@ -371,8 +379,8 @@ fn loan_statement(
         let mut row = vec![
             day.map_or_else(String::new, |day| day.to_string()),
             i18n::translate_name(fen_ledger::loan_posting(posting).unwrap_or_default()).to_owned(),
-            if fen_workflows::formatting::has_loan_event_id(posting) {
-                print::id(posting.id.get())
+            if fen_workflows::formatting::is_first_posting_of_loan_event(posting) {
+                print::format_id(posting.id.get())
             } else {
                 String::new()
             },
@@ -399,5 +407,5 @@ fn loan_statement(
 
 /// Formats a transfer id. The ids of the bank's own transfers mean nothing to users and are left blank.
 pub(crate) fn transfer_name(id: TransferId) -> String {
-    if id.get() >> 64 == u128::from(u64::MAX) { String::new() } else { print::id(id.get()) }
+    if id.get() >> 64 == u128::from(u64::MAX) { String::new() } else { print::format_id(id.get()) }
 }

@@ -4,13 +4,15 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::id;
-use crate::order::{account, amount, money, new_id, next_step, print_outcome, require_success};
+use crate::ids::parse_id_or_iban;
+use crate::order::{
+    format_money, new_id, next_step, parse_amount, print_outcome, require_account, require_success,
+};
 use crate::print;
 use clap::Args;
 use fen_book::{Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
-use fen_workflows::order::{self, OrderError};
+use fen_workflows::order::{self, CommandError};
 use fen_workflows::payment;
 
 /// Pay an amount from one account to another.
@@ -20,9 +22,9 @@ use fen_workflows::payment;
   fen pay 1001 1002 250.00 --id 0198b1f0-7a4e-7000-8000-000000000005 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 With --id the command is safe to repeat. Exit codes: 0 paid, 1 rejected.")]
-pub(crate) struct Pay {
+pub(crate) struct PayArguments {
     #[command(flatten)]
-    payment: Payment,
+    payment: PaymentArguments,
 }
 
 /// Reserve an amount for a payment that `fen post` makes or `fen void` cancels later.
@@ -32,9 +34,9 @@ pub(crate) struct Pay {
   fen reserve 1001 1002 250.00 --hours 48 --data ./books
 
 Exit codes: 0 reserved, 1 rejected.")]
-pub(crate) struct Reserve {
+pub(crate) struct ReserveArguments {
     #[command(flatten)]
-    payment: Payment,
+    payment: PaymentArguments,
     /// Release the reservation after this many hours [default: never].
     #[arg(long, value_name = "HOURS", value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     hours: Option<u32>,
@@ -42,24 +44,24 @@ pub(crate) struct Reserve {
 
 /// A payment or a reservation.
 #[derive(Args, Debug)]
-struct Payment {
+struct PaymentArguments {
     /// The account that pays.
-    #[arg(value_name = "FROM", value_parser = id)]
+    #[arg(value_name = "FROM", value_parser = parse_id_or_iban)]
     from: u128,
     /// The account that is paid.
-    #[arg(value_name = "TO", value_parser = id)]
+    #[arg(value_name = "TO", value_parser = parse_id_or_iban)]
     to: u128,
     /// The amount, such as 250.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// An id for this payment, which makes it safe to repeat [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     /// The bank's own code for this kind of payment.
     #[arg(long, value_name = "CODE", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
     code: u16,
     /// A reference number, such as that of an invoice.
-    #[arg(long, value_name = "REFERENCE", value_parser = id)]
+    #[arg(long, value_name = "REFERENCE", value_parser = parse_id_or_iban)]
     reference: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -72,9 +74,9 @@ struct Payment {
   fen post 0198b1f0-7a4e-7000-8000-000000000005 120.00 --data ./books
 
 Exit codes: 0 paid, 1 rejected.")]
-pub(crate) struct Post {
+pub(crate) struct PostReservationArguments {
     /// The reservation's id.
-    #[arg(value_name = "RESERVATION", value_parser = id)]
+    #[arg(value_name = "RESERVATION", value_parser = parse_id_or_iban)]
     reservation: u128,
     /// The amount, such as 120.00 [default: all that was reserved].
     #[arg(value_name = "AMOUNT")]
@@ -89,9 +91,9 @@ pub(crate) struct Post {
   fen void 0198b1f0-7a4e-7000-8000-000000000005 --data ./books
 
 Exit codes: 0 released, 1 rejected.")]
-pub(crate) struct Void {
+pub(crate) struct VoidReservationArguments {
     /// The reservation's id.
-    #[arg(value_name = "RESERVATION", value_parser = id)]
+    #[arg(value_name = "RESERVATION", value_parser = parse_id_or_iban)]
     reservation: u128,
     #[command(flatten)]
     books: LedgerArguments,
@@ -104,45 +106,45 @@ pub(crate) struct Void {
 
 A payment is reversed by a second payment; statements show both. A loan event is reversed as of its own date, as if it had never happened. Safe to
 repeat. Exit codes: 0 reversed, 1 rejected.")]
-pub(crate) struct Reverse {
+pub(crate) struct ReverseArguments {
     /// The id of the payment or loan event.
-    #[arg(value_name = "ID", value_parser = id)]
+    #[arg(value_name = "ID", value_parser = parse_id_or_iban)]
     id: u128,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
 /// Runs `fen pay`.
-pub(crate) fn pay(arguments: &Pay, json: bool) -> Result<Exit, Failure> {
-    let Payment { from, to, books, .. } = &arguments.payment;
+pub(crate) fn pay(arguments: &PayArguments, json: bool) -> Result<Exit, Failure> {
+    let PaymentArguments { from, to, books, .. } = &arguments.payment;
     let connection = books.open()?;
     let (id, formatted_amount, outcome) =
-        transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.pay()))?;
+        transfer(connection.as_ref(), &arguments.payment, |payment| Ok(payment.to_transfer()))?;
     let message = translate!(
         "cli-transfer-paid-from-to-payment",
         formatted_amount,
-        id = print::id(*from),
-        to = print::id(*to),
-        payment = print::id(id),
+        id = print::format_id(*from),
+        to = print::format_id(*to),
+        payment = print::format_id(id),
         next_step =
-            next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::id(id)), books)
+            next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::format_id(id)), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
 /// Runs `fen reserve`.
-pub(crate) fn reserve(arguments: &Reserve, json: bool) -> Result<Exit, Failure> {
-    let Payment { from, to, books, .. } = &arguments.payment;
+pub(crate) fn reserve(arguments: &ReserveArguments, json: bool) -> Result<Exit, Failure> {
+    let PaymentArguments { from, to, books, .. } = &arguments.payment;
     let connection = books.open()?;
     let timeout = u64::from(arguments.hours.unwrap_or(0)) * 3_600;
     let (id, formatted_amount, outcome) =
-        transfer(connection.as_ref(), &arguments.payment, |payment| payment.reserve(timeout))?;
-    let name = print::id(id);
+        transfer(connection.as_ref(), &arguments.payment, |payment| payment.to_pending_transfer(timeout))?;
+    let name = print::format_id(id);
     let message = translate!(
         "cli-transfer-reserved-of-for",
         formatted_amount,
-        id = print::id(*from),
-        to = print::id(*to),
+        id = print::format_id(*from),
+        to = print::format_id(*to),
         reservation = name,
         next_step = next_step(text!("cli-transfer-to-pay-it"), &format!("post {name}"), books),
         books = next_step(text!("cli-transfer-to-release-it"), &format!("void {name}"), books)
@@ -153,12 +155,12 @@ pub(crate) fn reserve(arguments: &Reserve, json: bool) -> Result<Exit, Failure> 
 /// Submits the transfer built from a payment. Returns the payment's id, its formatted amount and the outcome.
 fn transfer(
     connection: &dyn Connection,
-    payment: &Payment,
-    build_transfer: impl Fn(&payment::PaymentOrder) -> Result<Transfer, OrderError>,
+    payment: &PaymentArguments,
+    build_transfer: impl Fn(&payment::PaymentOrder) -> Result<Transfer, CommandError>,
 ) -> Result<(u128, String, crate::order::CommandOutcome), Failure> {
-    let ledger = account(connection, payment.from)?.ledger.get();
-    account(connection, payment.to)?;
-    let minor = amount(&payment.amount, ledger)?;
+    let ledger = require_account(connection, payment.from)?.ledger.get();
+    require_account(connection, payment.to)?;
+    let minor = parse_amount(&payment.amount, ledger)?;
     if minor == 0 {
         return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
             .help(text!("cli-transfer-specify-amount-greater-than-zero")));
@@ -173,16 +175,19 @@ fn transfer(
         code: payment.code,
         reference: payment.reference.unwrap_or(0),
     };
-    let outcome = require_success(order::pay(connection, &[build_transfer(&payment_order)?])?)?;
-    Ok((id, money(ledger, minor), outcome))
+    let outcome = require_success(order::post_transfers(connection, &[build_transfer(&payment_order)?])?)?;
+    Ok((id, format_money(ledger, minor), outcome))
 }
 
 /// Looks up a reservation by id.
 fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
     let found = connection.transfer(TransferId::new(id))?;
     found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
-        Failure::rejected(translate!("cli-transfer-there-is-no-reservation", reservation = print::id(id)))
-            .help(text!("cli-transfer-fen-search-transfers-flag-pending-lists-reservations"))
+        Failure::rejected(translate!(
+            "cli-transfer-there-is-no-reservation",
+            reservation = print::format_id(id)
+        ))
+        .help(text!("cli-transfer-fen-search-transfers-flag-pending-lists-reservations"))
     })
 }
 
@@ -191,36 +196,36 @@ fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failur
 const UNKNOWN_EVENT: &str = "id_must_not_be_zero";
 
 /// Runs `fen post`.
-pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn post(arguments: &PostReservationArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let reserved = reservation(connection.as_ref(), arguments.reservation)?;
     let ledger = reserved.ledger.get();
     let minor = match &arguments.amount {
-        Some(text) => amount(text, ledger)?,
+        Some(text) => parse_amount(text, ledger)?,
         None => reserved.amount.get(),
     };
     if minor == 0 {
         return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))
             .help(text!("cli-transfer-fen-void-releases-reservation")));
     }
-    let (id, posting) = payment::post(arguments.reservation, minor);
-    let outcome = require_success(order::pay(connection.as_ref(), &[posting])?)?;
+    let (id, posting) = payment::build_post_transfer(arguments.reservation, minor);
+    let outcome = require_success(order::post_transfers(connection.as_ref(), &[posting])?)?;
     let remainder = reserved.amount.get().saturating_sub(minor);
     let released = if remainder == 0 {
         String::new()
     } else {
-        translate!("cli-transfer-released-remainder", remainder = money(ledger, remainder))
+        translate!("cli-transfer-released-remainder", remainder = format_money(ledger, remainder))
     };
     let message = translate!(
         "cli-transfer-paid-from-to",
-        amount = money(ledger, minor),
-        debit_account_id = print::id(reserved.debit_account_id.get()),
-        credit_account_id = print::id(reserved.credit_account_id.get()),
+        amount = format_money(ledger, minor),
+        debit_account_id = print::format_id(reserved.debit_account_id.get()),
+        credit_account_id = print::format_id(reserved.credit_account_id.get()),
         released,
-        payment = print::id(id),
+        payment = print::format_id(id),
         next_step = next_step(
             text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::id(id)),
+            &format!("reverse {}", print::format_id(id)),
             &arguments.books
         )
     );
@@ -228,13 +233,13 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Runs `fen void`.
-pub(crate) fn void(arguments: &Void, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn void(arguments: &VoidReservationArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let reserved = reservation(connection.as_ref(), arguments.reservation)?;
-    let (id, release) = payment::release(arguments.reservation);
-    let outcome = require_success(order::pay(connection.as_ref(), &[release])?)?;
-    let formatted_amount = money(reserved.ledger.get(), reserved.amount.get());
-    let from = print::id(reserved.debit_account_id.get());
+    let (id, release) = payment::build_void_transfer(arguments.reservation);
+    let outcome = require_success(order::post_transfers(connection.as_ref(), &[release])?)?;
+    let formatted_amount = format_money(reserved.ledger.get(), reserved.amount.get());
+    let from = print::format_id(reserved.debit_account_id.get());
     print_outcome(
         &outcome,
         &[("id", id)],
@@ -244,12 +249,12 @@ pub(crate) fn void(arguments: &Void, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Runs `fen reverse`.
-pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let found = connection.transfer(TransferId::new(arguments.id))?;
-    let name = print::id(arguments.id);
+    let name = print::format_id(arguments.id);
     let Some(mut paid) = found.filter(|transfer| fen_ledger::loan_posting(transfer).is_none()) else {
-        let (id, reversal) = payment::reverse_event(arguments.id);
+        let (id, reversal) = payment::build_loan_event_reversal(arguments.id);
         let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
         if outcome.status == UNKNOWN_EVENT {
             return Err(Failure::rejected(translate!(
@@ -266,7 +271,7 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
         );
     };
     if paid.flags.contains(TransferFlags::PENDING) {
-        paid = payment::posted(connection.as_ref(), arguments.id)?.ok_or_else(|| {
+        paid = payment::find_posted_payment(connection.as_ref(), arguments.id)?.ok_or_else(|| {
             Failure::rejected(translate!("cli-transfer-is-reservation", name)).help(translate!(
                 "cli-transfer-release-it-fen-void-if-it-has",
                 name,
@@ -277,16 +282,16 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
     let (id, outcome) = payment::reverse_operation_of(connection.as_ref(), &paid)?;
     let outcome = require_success(outcome)?;
     if fen_book::voucher::is_voucher(&paid) {
-        let message = translate!("cli-voucher-reversed", id = print::id(paid.user_data_128));
+        let message = translate!("cli-voucher-reversed", id = print::format_id(paid.user_data_128));
         return print_outcome(&outcome, &[("id", id)], &message, json);
     }
-    let formatted_amount = money(paid.ledger.get(), paid.amount.get());
+    let formatted_amount = format_money(paid.ledger.get(), paid.amount.get());
     let message = translate!(
         "cli-transfer-paid-back-from",
         formatted_amount,
-        credit_account_id = print::id(paid.credit_account_id.get()),
-        debit_account_id = print::id(paid.debit_account_id.get()),
-        payment = print::id(id)
+        credit_account_id = print::format_id(paid.credit_account_id.get()),
+        debit_account_id = print::format_id(paid.debit_account_id.get()),
+        payment = print::format_id(id)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }

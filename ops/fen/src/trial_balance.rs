@@ -9,7 +9,7 @@ use clap::Args;
 use fen_json::report;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::{BusinessDate, Total};
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_workflows::files::now;
 
@@ -26,7 +26,7 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
     /// As of the end of this business date [default: now].
-    #[arg(long, value_name = "DATE", value_parser = ids::day)]
+    #[arg(long, value_name = "DATE", value_parser = ids::parse_day)]
     as_of: Option<Day>,
 }
 
@@ -36,14 +36,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let business_date = connection.day_end_status()?.business_date;
     // Until the ledger has a business date, it uses the UTC calendar date.
-    let today = business_date.unwrap_or_else(|| BusinessDate::new(now(&Rules::default()).0.number()));
+    let today =
+        business_date.unwrap_or_else(|| BusinessDate::new(now(&PaymentFileRules::default()).0.number()));
     let date_label = if business_date.is_some() {
         text!("cli-trial-balance-business-date")
     } else {
         text!("cli-trial-balance-calendar-date")
     };
     if let Some(requested) = as_of.filter(|requested| *requested > today) {
-        let (requested, today) = (report::date(requested), report::date(today));
+        let (requested, today) =
+            (report::format_business_date(requested), report::format_business_date(today));
         return Err(Failure::rejected(translate!(
             "cli-trial-balance-is-in-future",
             requested,
@@ -53,7 +55,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .help(translate!("cli-trial-balance-specify-date-up", today)));
     }
     let lines = connection.trial_balance(as_of)?;
-    let sums = report::sums(&lines);
+    let sums = report::totals_by_ledger(&lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     if json {
         print_stdout(&(report::trial_balance_as_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
@@ -67,13 +69,16 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
     match as_of.filter(|day| *day < today) {
         Some(day) => {
-            translate_line!("cli-trial-balance-trial-balance-at-end-of", day = report::date(day)) + "\n"
+            translate_line!(
+                "cli-trial-balance-trial-balance-at-end-of",
+                day = report::format_business_date(day)
+            ) + "\n"
         }
         None => {
             translate_line!(
                 "cli-trial-balance-current-trial-balance",
                 date_label,
-                today = report::date(today)
+                today = report::format_business_date(today)
             ) + "\n"
         }
     }

@@ -25,16 +25,16 @@ pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
     /// From this business date.
-    #[arg(long, value_name = "DATE", value_parser = ids::day)]
+    #[arg(long, value_name = "DATE", value_parser = ids::parse_day)]
     from: Option<Day>,
     /// Up to and including this business date.
-    #[arg(long, value_name = "DATE", value_parser = ids::day)]
+    #[arg(long, value_name = "DATE", value_parser = ids::parse_day)]
     to: Option<Day>,
     /// Show each day separately.
     #[arg(long)]
     by_day: bool,
     /// Only this account's transfers.
-    #[arg(long, value_parser = ids::id)]
+    #[arg(long, value_parser = ids::parse_id_or_iban)]
     account: Option<u128>,
     /// Only this ledger: a currency's ISO 4217 number, such as 156.
     #[arg(long)]
@@ -63,7 +63,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     for error in &turnovers.faults {
         eprintln!("fen: {error}");
     }
-    print_stdout(&if json { report::turnover(&turnovers) + "\n" } else { format_text(&turnovers) })?;
+    print_stdout(&if json { report::format_turnover(&turnovers) + "\n" } else { format_text(&turnovers) })?;
     Ok(if turnovers.faults.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
@@ -82,7 +82,7 @@ fn format_text(turnovers: &Turnovers) -> String {
     };
     let rows = turnovers.lines.iter().map(|line| {
         vec![
-            line.date.map(report::date).unwrap_or_default(),
+            line.date.map(report::format_business_date).unwrap_or_default(),
             print::currency(line.ledger),
             line.code.to_string(),
             count(line.posted_count),

@@ -6,7 +6,7 @@
 use crate::nodes::{Nodes, fen};
 
 use fen_access::access::{AccessCommand, Scope};
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Role};
 use fen_api::{Client, ClientOptions, ClientSecurity};
 use fen_cluster::certificates::CaDirectory;
@@ -156,7 +156,11 @@ impl Bank {
         client(address, ClientSecurity::from_directory(&directory, fen_net::NODES_NAME).unwrap())
     }
 
-    pub(crate) async fn access_request(&self, name: &str, request: &Request) -> Result<AccessReply, String> {
+    pub(crate) async fn access_request(
+        &self,
+        name: &str,
+        request: &AccessControlRequest,
+    ) -> Result<AccessReply, String> {
         match self.client_of(name).access(&serde_json::to_string(request).unwrap()).await {
             Ok(reply) => Ok(serde_json::from_str(&reply).unwrap()),
             Err(error) => Err(error.to_string()),
@@ -176,7 +180,7 @@ impl Bank {
                 scope: scope.clone(),
                 person: None,
             };
-            self.access_request("root", &Request::Order(order)).await.unwrap();
+            self.access_request("root", &AccessControlRequest::Order(order)).await.unwrap();
         }
         let security = ClientSecurity::from_directory(&directory, fen_net::NODES_NAME).unwrap();
         let user = User {
@@ -189,12 +193,13 @@ impl Bank {
     }
 
     pub(crate) async fn enforce_grants(&self, officer: &str) {
-        self.access_request(officer, &Request::Close).await.unwrap();
+        self.access_request(officer, &AccessControlRequest::Close).await.unwrap();
     }
 
     /// Returns the path of a single-use login link.
     pub(crate) async fn link(&self, name: &str) -> String {
-        let Ok(AccessReply::Link { url }) = self.access_request(name, &Request::Link).await else {
+        let Ok(AccessReply::Link { url }) = self.access_request(name, &AccessControlRequest::Link).await
+        else {
             panic!("no link")
         };
         "/".to_owned() + url.split_once("://").unwrap().1.split_once('/').unwrap().1

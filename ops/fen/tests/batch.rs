@@ -20,7 +20,7 @@ mod samples;
 #[path = "batch/standing.rs"]
 mod standing;
 
-use fen::{Session, code, err, out, run, text};
+use fen::{Session, code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::fs;
@@ -40,15 +40,15 @@ impl Bank {
         accounts.extend((1..=20).map(
             |id| json!({"id": id, "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"]}),
         ));
-        all_created(&session.send(&json!({"op": "create_accounts", "events": accounts}).to_string()));
+        assert_all_created(&session.send(&json!({"op": "create_accounts", "events": accounts}).to_string()));
         let deposits: Vec<Value> = (1..=20)
             .map(|id| {
                 json!({"id": 5_000 + id, "debit_account_id": "1000", "credit_account_id": id, "amount": "1000",
                     "ledger": 156, "code": 1})
             })
             .collect();
-        all_created(&session.send(&json!({"op": "create_transfers", "events": deposits}).to_string()));
-        all_created(&session.send(&json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0.05",
+        assert_all_created(&session.send(&json!({"op": "create_transfers", "events": deposits}).to_string()));
+        assert_all_created(&session.send(&json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0.05",
             "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
             "interest_accrual": "daily", "day_count": "act/365", "rounding": {"mode": "half_up", "to": "1"},
             "amount_min": "50000", "amount_max": "30000000"}).to_string()));
@@ -76,8 +76,8 @@ impl Bank {
         let command_line: Vec<&str> =
             ["batch"].iter().chain(arguments).copied().chain(["--data", text(&data), "--json"]).collect();
         let output = run(&command_line, b"");
-        let lines = out(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        assert!(code(&output) < 2, "{}", err(&output));
+        let lines = stdout_text(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        assert!(code(&output) < 2, "{}", stderr_text(&output));
         (code(&output), lines)
     }
 
@@ -86,15 +86,15 @@ impl Bank {
         let data = self.data();
         let command_line = ["day-end", "run", "--through", through, "--data", text(&data), "--json"];
         let output = run(&command_line, b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
-        out(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+        stdout_text(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }
 
     fn result(&self, id: &str, form: &str) -> String {
         let data = self.data();
         let output = run(&["batch", "result", id, "--data", text(&data), "--form", form], b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
-        out(&output)
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+        stdout_text(&output)
     }
 
     fn rejection(&self, arguments: &[&str]) -> String {
@@ -102,12 +102,12 @@ impl Bank {
         let command_line: Vec<&str> =
             ["batch"].iter().chain(arguments).copied().chain(["--data", text(&data)]).collect();
         let output = run(&command_line, b"");
-        assert_eq!(code(&output), 1, "{}", out(&output));
-        err(&output)
+        assert_eq!(code(&output), 1, "{}", stdout_text(&output));
+        stderr_text(&output)
     }
 }
 
-fn all_created(reply: &Value) {
+fn assert_all_created(reply: &Value) {
     for result in reply["results"].as_array().unwrap_or_else(|| panic!("{reply}")) {
         assert_eq!(result["status"], "created", "{reply}");
     }
@@ -116,7 +116,7 @@ fn all_created(reply: &Value) {
 const RULES: &str = "[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"7\"\n[open]\ncode = 2\n\
                      [release]\nabove = \"100000\"\n[transfer]\ncode = 4\n";
 
-const LOANS: &str = "id,credit_account,loan_id,amount,periods\n\
+const LOAN_FILE_CSV: &str = "id,credit_account,loan_id,amount,periods\n\
                      L-1,1,101,1000.00,5\n\
                      L-2,2,102,400.00,5\n\
                      L-3,77,103,2000.00,3\n\
@@ -126,7 +126,7 @@ const LOANS: &str = "id,credit_account,loan_id,amount,periods\n\
 #[test]
 fn loan_file_is_disbursed_once_and_reported() {
     let bank = Bank::open();
-    let (rules, file) = (bank.file("rules.toml", RULES), bank.file("loans.csv", LOANS));
+    let (rules, file) = (bank.file("rules.toml", RULES), bank.file("loans.csv", LOAN_FILE_CSV));
     let submit = ["submit", text(&file), "--rules", text(&rules), "--message-id", "LOANS-1", "--by", "anna"];
     let (exit, lines) = bank.batch(&submit);
     assert_eq!(exit, 1, "some items are rejected");
@@ -189,7 +189,8 @@ fn loan_file_is_disbursed_once_and_reported() {
 fn another_file_under_the_same_message_id_is_rejected() {
     let bank = Bank::open();
     let rules = bank.file("rules.toml", RULES);
-    let (file, other) = (bank.file("a.csv", LOANS), bank.file("b.csv", &LOANS.replace("400.00", "700.00")));
+    let (file, other) =
+        (bank.file("a.csv", LOAN_FILE_CSV), bank.file("b.csv", &LOAN_FILE_CSV.replace("400.00", "700.00")));
     bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "M"]);
     let report = bank.directory.path().join("answer.xml");
     for command in ["submit", "check"] {
@@ -220,21 +221,21 @@ fn initiators_with_a_common_long_prefix_are_distinct() {
     }
     let data = bank.data();
     let output = run(&["batch", "result", "RENT", "--data", text(&data)], b"");
-    assert!(err(&output).contains("--initiator"), "{}", err(&output));
+    assert!(stderr_text(&output).contains("--initiator"), "{}", stderr_text(&output));
 }
 
 #[test]
 fn message_id_must_fit_the_status_report() {
     let output = run(&["batch", "check", "salaries.csv", "--message-id", &"M".repeat(36)], b"");
     assert_eq!(code(&output), 2);
-    assert!(err(&output).contains("1 to 35 characters"), "{}", err(&output));
+    assert!(stderr_text(&output).contains("1 to 35 characters"), "{}", stderr_text(&output));
 }
 
 #[test]
 fn failed_command_leaves_existing_files_intact() {
     let bank = Bank::open();
     let (data, missing_dir) = (bank.data(), bank.directory.path().join("typo"));
-    let file = bank.file("one.csv", &transfers(1));
+    let file = bank.file("one.csv", &transfer_file_csv(1));
     let report = bank.file("answer.xml", "the last one");
     let out = ["--out", text(&report), "--data", text(&data)];
     let statement = ["batch", "statement", "4711", "--from", "2026-03-02"];
@@ -243,16 +244,16 @@ fn failed_command_leaves_existing_files_intact() {
     let result = ["batch", "result", "ONE", "--files", text(&missing_dir)];
     let wrong_dir_output = run(&[&result[..], &out].concat(), b"");
     assert!(
-        err(&wrong_dir_output).contains("specify its directory with --files"),
+        stderr_text(&wrong_dir_output).contains("specify its directory with --files"),
         "{}",
-        err(&wrong_dir_output)
+        stderr_text(&wrong_dir_output)
     );
     assert_eq!(fs::read_to_string(&report).unwrap(), "the last one");
     assert_eq!(code(&run(&["batch", "check", text(&file), "--data", text(&missing_dir)], b"")), 3);
     assert!(!missing_dir.exists(), "a check must not create a ledger");
 }
 
-fn transfers(count: u32) -> String {
+fn transfer_file_csv(count: u32) -> String {
     (0..count).fold("id,act,debit_account,credit_account,amount,currency\n".to_owned(), |mut file, item| {
         writeln!(file, "T-{item},transfer,1000,{},0.01,CNY", item % 20 + 1).unwrap();
         file
@@ -277,7 +278,7 @@ const ITEM_COUNT: u32 = 12_000;
 
 /// Kills a run of the file `MANY` partway through and returns the number of stored outcomes.
 fn kill_run(bank: &Bank) -> u64 {
-    let file = bank.file("many.csv", &transfers(ITEM_COUNT));
+    let file = bank.file("many.csv", &transfer_file_csv(ITEM_COUNT));
     let data = bank.data();
     let submit = ["batch", "submit", text(&file), "--message-id", "MANY", "--data", text(&data)];
     let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
@@ -363,7 +364,7 @@ fn control_sum_spans_currencies() {
     let bank = Bank::open();
     let mut session = bank.session();
     let yen = [1, 2].map(|id| json!({"id": 100 + id, "ledger": 392, "code": 1}));
-    all_created(&session.send(&json!({"op": "create_accounts", "events": yen}).to_string()));
+    assert_all_created(&session.send(&json!({"op": "create_accounts", "events": yen}).to_string()));
     session.finish();
     let items = "Y,transfer,101,102,500,JPY\nC,transfer,1,2,1.50,CNY\n";
     let file =
@@ -390,7 +391,7 @@ fn day_end_executes_each_file_on_its_day() {
     let data = bank.data();
     for (account, day) in [("1", "2026-03-04"), ("2", "2026-03-06")] {
         let output = run(&["batch", "statement", account, "--from", day, "--data", text(&data)], b"");
-        assert!(out(&output).contains("<NbOfNtries>1</NbOfNtries>"), "{}", out(&output));
+        assert!(stdout_text(&output).contains("<NbOfNtries>1</NbOfNtries>"), "{}", stdout_text(&output));
     }
 }
 
@@ -398,7 +399,7 @@ fn day_end_executes_each_file_on_its_day() {
 fn product_may_forbid_partial_collection() {
     let bank = Bank::open();
     let mut session = bank.session();
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "put_product", "id": "8", "ledger": 156, "daily_rate": "0.05",
         "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
@@ -407,7 +408,7 @@ fn product_may_forbid_partial_collection() {
             .to_string(),
         ),
     );
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "8",
         "account_id": "9", "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
@@ -448,7 +449,7 @@ fn resubmitting_a_finished_file_executes_nothing() {
     let submit = ["submit", text(&due), "--message-id", "EARLY"];
     assert_eq!(bank.batch(&submit).1[0]["refused"], 1, "the loan does not exist yet");
     let mut session = bank.session();
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7",
         "account_id": "1", "amount": "50000", "periods": 5, "effective_on": "2026-03-02"})
@@ -471,14 +472,14 @@ fn resubmitting_a_finished_file_executes_nothing() {
 fn repayments_collect_partially_and_retry() {
     let bank = Bank::open();
     let mut session = bank.session();
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7",
         "account_id": "9", "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "create_transfers", "events": [{"id": "99", "debit_account_id": "9",
         "credit_account_id": "1000", "amount": "44000", "ledger": 156, "code": 1}]})
@@ -497,7 +498,7 @@ fn repayments_collect_partially_and_retry() {
     );
     assert!(bank.result("COLLECT", "csv").contains("70.00,PDNG,AM04,short"));
     let mut session = bank.session();
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "create_transfers", "events": [{"id": "98", "debit_account_id": "1000",
         "credit_account_id": "9", "amount": "100000", "ledger": 156, "code": 1}]})

@@ -3,7 +3,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::Value;
 
 /// Creates a directory on the disk that holds the sources, because the system's temporary directory may be in
@@ -16,7 +16,7 @@ fn temp_dir() -> tempfile::TempDir {
 }
 
 fn last_line(output: &std::process::Output) -> Value {
-    let text = out(output);
+    let text = stdout_text(output);
     serde_json::from_str(text.lines().last().expect("a line")).expect("JSON")
 }
 
@@ -27,7 +27,7 @@ fn small_run_is_verified_and_reported() {
     let arguments = ["bench", "transfers", "--accounts", "100", "--transfers", "30000", "--json"];
     let arguments = [&arguments[..], &["--data", text(&data), "--report", text(&page)]].concat();
     let output = run(&arguments, b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     let report = last_line(&output);
     assert_eq!(report["verified"], true);
     for field in [
@@ -56,7 +56,7 @@ fn small_run_is_verified_and_reported() {
     assert_eq!(code(&run(&["verify", "--data", text(&data)], b"")), 0, "--data stays");
     let again = run(&arguments, b"");
     assert_eq!(code(&again), 3, "a benchmark needs an empty directory");
-    assert!(err(&again).contains("not empty"), "{}", err(&again));
+    assert!(stderr_text(&again).contains("not empty"), "{}", stderr_text(&again));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn nothing_acknowledged_is_lost_when_the_process_is_killed() {
     let data = directory.path().join("books");
     let arguments = ["bench", "restart", "--accounts", "500", "--transfers", "40000", "--batch", "500"];
     let output = run(&[&arguments[..], &["--clients", "3", "--json", "--data", text(&data)]].concat(), b"");
-    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
     assert_eq!(report["verified"], true);
     assert!(report["done"].as_u64().expect("a count") >= 40_000 && report["ready_ms"].is_f64());
@@ -80,7 +80,7 @@ fn failover_run_is_verified_and_compared() {
         let arguments =
             ["bench", scenario, "--replicas", replicas, "--accounts", "100", "--transfers", "1000"];
         let output = run(&[&arguments[..], &["--json", "--data", text(&data)]].concat(), b"");
-        assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+        assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
         let report = last_line(&output);
         assert_eq!(report["verified"], true);
         assert_eq!(
@@ -88,13 +88,13 @@ fn failover_run_is_verified_and_compared() {
             (Some(1_000), scenario == "failover")
         );
         let path = directory.path().join(format!("{scenario}.json"));
-        std::fs::write(&path, out(&output)).expect("written");
+        std::fs::write(&path, stdout_text(&output)).expect("written");
         reports.push(path);
     }
     let output = run(&["bench", "compare", text(&reports[0]), text(&reports[1])], b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     for expected in ["scenario", "failover", "p99 ms", "ratio"] {
-        assert!(out(&output).contains(expected), "{expected}: {}", out(&output));
+        assert!(stdout_text(&output).contains(expected), "{expected}: {}", stdout_text(&output));
     }
 }
 
@@ -106,7 +106,7 @@ fn several_client_processes_pay_between_shards_and_are_verified() {
     let more =
         ["2", "--accounts", "100", "--transfers", "600", "--crossing", "20", "--refused", "5", "--json"];
     let output = run(&[&arguments[..], &more, &["--data", text(&data)]].concat(), b"");
-    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
     // A transfer that is retried after a slow response gets the status that its id already failed.
     let rejected = report["refused"].as_object().expect("rejections by status");
@@ -122,7 +122,7 @@ fn city_scenario_runs_a_month_on_three_nodes() {
     let (data, page) = (directory.path().join("books"), directory.path().join("city.html"));
     let arguments = ["bench", "shenzhen", "--loans", "300", "--replicas", "3", "--shards", "2", "--json"];
     let output = run(&[&arguments[..], &["--data", text(&data), "--report", text(&page)]].concat(), b"");
-    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
     assert_eq!((&report["verified"], &report["day_end"]["days"]), (&Value::from(true), &Value::from(30)));
     assert!(report["gap_ms"].is_f64(), "the leader is killed on salary day");
@@ -136,7 +136,7 @@ fn one_replica_runs_as_a_server_for_a_duration() {
     let arguments = ["bench", "singles", "--server", "--clients", "3", "--accounts", "10", "--rate", "20"];
     let more = ["--duration", "1", "--json", "--data", text(directory.path())];
     let output = run(&[&arguments[..], &more].concat(), b"");
-    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
     assert_eq!((&report["verified"], &report["filled_fields"]), (&Value::from(true), &Value::from(true)));
     assert_eq!((report["replicas"].as_u64(), report["connections"].as_u64()), (Some(1), Some(3)));
@@ -152,7 +152,7 @@ fn scale_runs_are_verified_and_reported() {
     let size = ["--accounts", "5", "--batch", "2", "--rate", "8", "--duration", "1"];
     let outputs = ["--json", "--data", text(directory.path()), "--report", text(&page)];
     let output = run(&[&arguments[..], &size, &outputs].concat(), b"");
-    assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
     assert_eq!(report["verified"], true);
     assert!(report.get("efficiency").is_some() && report["goals"][0]["met"].is_boolean());
@@ -197,7 +197,7 @@ fn usage_errors_are_reported() {
     ] {
         let output = run(arguments, b"");
         assert_eq!(code(&output), 2, "{arguments:?}");
-        assert!(err(&output).contains(expected), "{arguments:?}: {}", err(&output));
+        assert!(stderr_text(&output).contains(expected), "{arguments:?}: {}", stderr_text(&output));
     }
 }
 
@@ -218,9 +218,9 @@ fn cost_prints_every_assumption() {
     std::fs::write(&path, report.json().expect("JSON")).expect("written");
     let prices = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/prices.toml");
     let output = run(&["cost", "--run", text(&path), "--prices", prices], b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     for expected in ["hardware share", "retention", "Not included", "replace by quotations"] {
-        assert!(out(&output).contains(expected), "{expected}: {}", out(&output));
+        assert!(stdout_text(&output).contains(expected), "{expected}: {}", stdout_text(&output));
     }
     std::fs::write(&path, "{}").expect("written");
     assert_eq!(code(&run(&["cost", "--run", text(&path), "--prices", prices], b"")), 2);

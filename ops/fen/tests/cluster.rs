@@ -5,7 +5,7 @@
 
 use fen_api::{Client, ClientOptions};
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
-use fen_cluster::local::Layout;
+use fen_cluster::local::LocalClusterLayout;
 use std::collections::HashMap;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -19,15 +19,15 @@ const CNY: LedgerCode = LedgerCode::new(156);
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A running `fen dev`, shut down gracefully when the test ends.
-struct Dev {
+struct DevClusterProcess {
     process: Child,
     endpoints: Vec<String>,
     processes: Arc<Mutex<HashMap<u64, u32>>>,
 }
 
-impl Dev {
+impl DevClusterProcess {
     fn start(directory: &std::path::Path) -> Self {
-        let port = Layout::free_port(3).unwrap();
+        let port = LocalClusterLayout::free_port(3).unwrap();
         let mut process = crate::nodes::fen()
             .args(["dev", "--plaintext", "--port", &port.to_string(), "--data"])
             .arg(directory)
@@ -66,7 +66,7 @@ impl Dev {
     }
 }
 
-impl Drop for Dev {
+impl Drop for DevClusterProcess {
     fn drop(&mut self) {
         let process = self.process.id().to_string();
         let kill_status = Command::new("kill").args(["-TERM", &process]).status();
@@ -142,7 +142,7 @@ async fn wait_for_responses(progress: &Progress, more: u64) {
 #[tokio::test(flavor = "multi_thread")]
 async fn acknowledged_transfers_survive_kills_exactly_once() {
     let directory = tempfile::tempdir().unwrap();
-    let dev = Dev::start(directory.path());
+    let dev = DevClusterProcess::start(directory.path());
     let client = dev.client();
     open(&client).await;
     let progress = Arc::new(Progress::default());

@@ -19,7 +19,7 @@ fn payment(id: u64, from: u64, to: u64, amount: u64) -> String {
     )
 }
 
-fn reserved(payment: &str) -> String {
+fn with_pending_flag(payment: &str) -> String {
     payment.replace("\"code\":1", "\"code\":1,\"flags\":[\"pending\"]")
 }
 
@@ -105,7 +105,7 @@ async fn posted_reservations_count_once_on_any_shard() {
     let bank = bank().await;
     let (anna, bo) = (bank.client_of("anna"), bank.client_of("bo"));
     for customer in CUSTOMERS {
-        let reservation = reserved(&payment(customer * 100, customer, 3_001 + customer % 10, 3_000));
+        let reservation = with_pending_flag(&payment(customer * 100, customer, 3_001 + customer % 10, 3_000));
         let reply = reply_text(&bo, &reservation).await;
         assert!(reply.contains("\"created\""), "{reply}");
     }
@@ -125,7 +125,11 @@ async fn posted_reservations_count_once_on_any_shard() {
     assert!(reply_text(&anna, &post(9_999)).await.contains("pending_transfer_not_found"));
     assert!(reply_text(&anna, &payment(300_001, 3_001, 3_002, 1_001)).await.contains("it waits as proposal"));
     // Her own reservation and its post count as one payment, whenever it is posted.
-    assert!(reply_text(&anna, &reserved(&payment(300_002, 3_001, 3_002, 500))).await.contains("\"created\""));
+    assert!(
+        reply_text(&anna, &with_pending_flag(&payment(300_002, 3_001, 3_002, 500)))
+            .await
+            .contains("\"created\"")
+    );
     let end = post(0).replace("\"pending_id\":\"0\"", "\"pending_id\":\"300002\"");
     assert!(reply_text(&anna, &end).await.contains("\"created\""));
     assert!(reply_text(&anna, &payment(300_003, 3_004, 3_002, 500)).await.contains("\"created\""));
@@ -139,7 +143,7 @@ async fn posted_reservations_count_once_on_any_shard() {
         reply_text(&bo, &for_one_customer(&payment(300_005, 1_001, 7, 5_000))).await.contains("\"created\"")
     );
     assert!(
-        reply_text(&bo, &for_one_customer(&reserved(&payment(300_006, 7, 8, 2_000))))
+        reply_text(&bo, &for_one_customer(&with_pending_flag(&payment(300_006, 7, 8, 2_000))))
             .await
             .contains("\"created\"")
     );

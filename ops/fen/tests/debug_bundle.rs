@@ -8,7 +8,8 @@ use std::fs;
 use std::path::Path;
 
 /// A name, an account id, an amount, a password in a path, and a secret in the node's environment.
-const PLANTED: [&str; 5] = ["xanthippe", "7741990231", "9182736455", "hunter2", "s3cr3t-from-environment"];
+const SENSITIVE_VALUES: [&str; 5] =
+    ["xanthippe", "7741990231", "9182736455", "hunter2", "s3cr3t-from-environment"];
 
 /// Returns the contents of all files under a path.
 fn contents(path: &Path) -> String {
@@ -26,7 +27,7 @@ fn bundle_has_diagnostics_and_nothing_private() {
     let config = fs::read_to_string(nodes.config(1)).unwrap().replace("plaintext = true", files);
     fs::write(nodes.config(1), config).unwrap();
     nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--client", "root", "node-1.toml"]);
-    nodes.start_with(1, &["--zone", "rack-1"], &[("AWS_SECRET_ACCESS_KEY", PLANTED[4])]);
+    nodes.start_with(1, &["--zone", "rack-1"], &[("AWS_SECRET_ACCESS_KEY", SENSITIVE_VALUES[4])]);
     nodes.run_ok(&["cluster", "init", "node-1.toml"]);
     let endpoint = nodes.endpoints(&[1]).remove(0);
     let line = |command: &str| format!("{command} --endpoint {endpoint} --certificates root");
@@ -62,7 +63,7 @@ fn bundle_has_diagnostics_and_nothing_private() {
     }
     let all = contents(&bundle).to_lowercase();
     let key = contents(&nodes.directory().join("hunter2.key")).to_lowercase();
-    for private in PLANTED.into_iter().chain(key.lines().filter(|line| line.len() > 20)) {
+    for private in SENSITIVE_VALUES.into_iter().chain(key.lines().filter(|line| line.len() > 20)) {
         assert!(!all.contains(private), "the bundle contains {private}");
     }
     let again = nodes.run(&line("cluster debug-bundle bundle").split(' ').collect::<Vec<_>>());

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/decisions");
@@ -22,8 +22,8 @@ fn lines(output: &str) -> Vec<Value> {
 fn real_loan_scores_match_lightgbm() {
     let (model, features) = (example("berka/risk.txt"), example("berka/features.csv"));
     let output = run(&["model", "score", &model, "--features", &features, "--expected", "score"], b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let reported = out(&output);
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let reported = stdout_text(&output);
     let end = "160 rows, 0 rejected; all scores match 'score' to within 0.000001";
     assert_eq!(reported.lines().last(), Some(end));
     assert!(reported.starts_with("line 2      0.54986092"), "{reported}");
@@ -34,7 +34,7 @@ fn real_loan_scores_match_lightgbm() {
     std::fs::write(&changed, content.replace("0.5498609269", "0.5498709269")).unwrap();
     let arguments = ["model", "score", &model, "--features", text(&changed), "--expected", "score", "--json"];
     let output = run(&arguments, b"");
-    let rows = lines(&out(&output));
+    let rows = lines(&stdout_text(&output));
     assert_eq!((code(&output), rows.len()), (1, 160));
     assert_eq!((&rows[0]["expected"], &rows[1]["expected"]), (&json!("0.5498709269"), &Value::Null));
 }
@@ -45,8 +45,8 @@ fn model_lists_its_features_and_is_stored_by_hash() {
     let arguments =
         ["model", "check", &example("scorecard.toml"), "--keep", text(directory.path()), "--json"];
     let output = run(&arguments, b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let reported = &lines(&out(&output))[0];
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let reported = &lines(&stdout_text(&output))[0];
     assert_eq!((&reported["form"], &reported["score"]), (&json!("scorecard"), &json!("points")));
     let home = json!({"name": "home", "kind": "one_of", "values": ["own", "parents", "rent"], "seen": null,
         "may_be_missing": false});
@@ -55,7 +55,9 @@ fn model_lists_its_features_and_is_stored_by_hash() {
     assert_eq!(std::fs::read(stored).unwrap(), std::fs::read(example("scorecard.toml")).unwrap());
 
     let output = run(&["model", "check", &example("berka/risk.txt")], b"");
-    assert!(out(&output).starts_with("LightGBM v4, 25 trees, 11 features; the score is a probability"));
+    assert!(
+        stdout_text(&output).starts_with("LightGBM v4, 25 trees, 11 features; the score is a probability")
+    );
 }
 
 #[test]
@@ -64,8 +66,8 @@ fn each_input_line_gets_a_decision() {
 {"home": "own", "late_payments": null, "months_employed": 3, "instalments_to_income": "0.6"}
 "#;
     let output = run(&["decide", "--policy", &example("policy.toml"), "--json"], input);
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let decisions = lines(&out(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let decisions = lines(&stdout_text(&output));
     // 300 + 35 + 20 + 60 + 25.
     let first = &decisions[0];
     for (field, value) in [
@@ -92,7 +94,7 @@ fn each_input_line_gets_a_decision() {
     assert_eq!((&second["limit"], second.get("id")), (&Value::Null, None));
     assert_eq!(second["reasons"][0]["feature"], "instalments_to_income");
 
-    let reported = out(&run(&["decide", "--policy", &example("policy.toml")], input));
+    let reported = stdout_text(&run(&["decide", "--policy", &example("policy.toml")], input));
     assert!(
         reported.starts_with(
             "A-17: approved up to 200,000.00 CNY, 9.6 % a year, 24 periods (score 440, band 3)\n"
@@ -115,7 +117,7 @@ nonsense
 "#;
     let output = run(&["decide", "--policy", &example("policy.toml"), "--json"], input);
     assert_eq!(code(&output), 1);
-    let responses = lines(&out(&output));
+    let responses = lines(&stdout_text(&output));
     let error = &responses[0]["error"];
     assert_eq!((&error["line"], &error["field"]), (&json!(1), &json!("months_employed")));
     let more: Vec<&Value> = error["more"].as_array().unwrap().iter().map(|one| &one["field"]).collect();
@@ -135,7 +137,8 @@ fn stop_file_refers_all_decisions() {
     }
     let case = br#"{"loan_amount": 50000, "loan_months": 24, "monthly_payment": 2084, "monthly_income": 30000, "payment_to_income": 0.07, "monthly_bills": 4000, "balance_mean": 40000, "balance_least": 12000, "penalty_interest": 0, "days_known": 300, "statement": 0}"#;
     let policy = directory.path().join("policy.toml");
-    let decide = || lines(&out(&run(&["decide", "--policy", text(&policy), "--json"], case))).remove(0);
+    let decide =
+        || lines(&stdout_text(&run(&["decide", "--policy", text(&policy), "--json"], case))).remove(0);
     let (before, cause) = (decide(), json!("stopped"));
     assert_ne!(before["cause"], cause);
     std::fs::write(directory.path().join("STOP"), "").unwrap();
@@ -162,33 +165,33 @@ fn invalid_files_are_rejected_with_a_remedy() {
     let output = score(&applicants, &[]);
     assert_eq!(code(&output), 1);
     let reported = "the model has no feature named id; use --ignore 'id' to skip it\n";
-    assert!(err(&output).ends_with(reported), "{}", err(&output));
+    assert!(stderr_text(&output).ends_with(reported), "{}", stderr_text(&output));
     let output = score(&applicants, &["--ignore", "id"]);
     assert_eq!(
-        (code(&output), err(&output).as_str()),
+        (code(&output), stderr_text(&output).as_str()),
         (1, "line 3: home: 'tent' is not one of own, parents, rent\n")
     );
-    assert!(out(&output).starts_with("line 2      425 "), "{}", out(&output));
+    assert!(stdout_text(&output).starts_with("line 2      425 "), "{}", stdout_text(&output));
 
     let output = score(&file("few.csv", "home,late_payments\nown,1\n"), &[]);
     assert!(
-        err(&output).contains(
+        stderr_text(&output).contains(
             "2 columns required by the model are missing (their cells may be empty): instalments_to_income, "
         ),
         "{}",
-        err(&output)
+        stderr_text(&output)
     );
 
     let model_text = std::fs::read_to_string(example("berka/risk.txt")).unwrap();
     let output = run(&["model", "check", &file("cut.txt", &model_text[..model_text.len() / 2])], b"");
     assert_eq!(code(&output), 1);
-    assert!(err(&output).contains("truncated"), "{}", err(&output));
+    assert!(stderr_text(&output).contains("truncated"), "{}", stderr_text(&output));
     assert_eq!(code(&run(&["model", "check", &example("nothing.txt")], b"")), 3);
     assert_eq!(code(&run(&["decide", "--policy", &example("nothing.toml")], b"")), 3);
     let policy = std::fs::read_to_string(example("policy.toml")).unwrap();
     let output = run(&["decide", "--policy", &file("policy.toml", &policy)], b"");
     assert_eq!(code(&output), 1);
-    assert!(err(&output).contains("model scorecard.toml: "), "{}", err(&output));
+    assert!(stderr_text(&output).contains("model scorecard.toml: "), "{}", stderr_text(&output));
 }
 
 /// The loan references its decision, and the same application is disbursed only once.
@@ -199,13 +202,13 @@ fn approved_loan_is_disbursed_in_the_same_call() {
     let run_ok = |command: &str| {
         let output =
             run(&[&command.split(' ').collect::<Vec<_>>()[..], &["--data", text(&data_dir)]].concat(), b"");
-        assert_eq!(code(&output), 0, "{command}: {}", err(&output));
+        assert_eq!(code(&output), 0, "{command}: {}", stderr_text(&output));
     };
     run_ok("account open 1001 --currency CNY");
     run_ok(&format!("product {}/../examples/products/consumer-loan.toml", env!("CARGO_MANIFEST_DIR")));
     let policy = example("policy.toml");
     let arguments = ["decide", "--policy", &policy, "--disburse", "102", "--data", text(&data_dir), "--json"];
-    assert!(err(&run(&arguments, b"")).starts_with("fen: the ledger has no business date yet"));
+    assert!(stderr_text(&run(&arguments, b"")).starts_with("fen: the ledger has no business date yet"));
     run_ok("account open 1002 --currency CNY");
     run_ok("loan disburse 1002 30000.00 --product 102 --annual-rate 12 --periods 12 --on 2026-03-02");
 
@@ -218,28 +221,30 @@ fn approved_loan_is_disbursed_in_the_same_call() {
     let cases =
         [case("A-17", good), case("A-18", &bad), case("A-17", good), format!(r#"{{"features": {good}}}"#)];
     let output = run(&arguments, cases.join("\n").as_bytes());
-    let responses = lines(&out(&output));
-    assert_eq!(responses[0]["paid_out"]["status"], "created", "{}", out(&output));
+    let responses = lines(&stdout_text(&output));
+    assert_eq!(responses[0]["paid_out"]["status"], "created", "{}", stdout_text(&output));
     assert_eq!((&responses[1]["decision"], responses[1].get("paid_out")), (&json!("refuse"), None));
     assert_eq!(responses[2]["paid_out"]["status"], "exists");
     assert_eq!((code(&output), &responses[3]["error"]["field"]), (1, &json!("id")));
 
-    let account = lines(&out(&run(&["account", "1001", "--data", text(&data_dir), "--json"], b""))).remove(0);
+    let account =
+        lines(&stdout_text(&run(&["account", "1001", "--data", text(&data_dir), "--json"], b""))).remove(0);
     assert!(account.to_string().contains("\"5000000\""), "{account}");
     let loan = responses[0]["paid_out"]["loan_id"].as_str().unwrap();
-    let loan = lines(&out(&run(&["loan", loan, "--data", text(&data_dir), "--json"], b""))).remove(0);
+    let loan = lines(&stdout_text(&run(&["loan", loan, "--data", text(&data_dir), "--json"], b""))).remove(0);
     assert_eq!(loan["score"], json!(440));
     let show = ["decision", "show", "A-17", "--data", text(&data_dir), "--json"];
-    let recorded = &lines(&out(&run(&show, b"")))[0];
+    let recorded = &lines(&stdout_text(&run(&show, b"")))[0];
     assert_eq!(recorded["hash"], responses[0]["hash"]);
     let request = format!("{{\"op\":\"lookup_decisions\",\"ids\":[{}]}}\n", loan["decision"]);
-    let found = &lines(&out(&run(&["exec", "--data", text(&data_dir)], request.as_bytes())))[0]["results"][0];
+    let found =
+        &lines(&stdout_text(&run(&["exec", "--data", text(&data_dir)], request.as_bytes())))[0]["results"][0];
     assert_eq!(found["hash"], responses[0]["hash"], "the loan references the decision");
 
     let output = run(&["decide", "--policy", &policy, "--disburse", "102"], b"");
     assert_eq!(code(&output), 2);
     let output = run(&["decide", "--policy", &policy, "--disburse", "103", "--data", text(&data_dir)], b"");
-    assert_eq!((code(&output), err(&output).as_str()), (1, "fen: product 103 does not exist\n"));
+    assert_eq!((code(&output), stderr_text(&output).as_str()), (1, "fen: product 103 does not exist\n"));
 }
 
 /// An auditor with the features, the policy and the model can reproduce a decision bit for bit.
@@ -258,7 +263,7 @@ fn recorded_decisions_are_reproducible() {
             &[command, &["--policy", text(&policy), "--data", text(&data_dir), "--json"]].concat(),
             input.as_bytes(),
         );
-        (code(&output), lines(&out(&output)))
+        (code(&output), lines(&stdout_text(&output)))
     };
     let case = |id: &str, late: u32| {
         format!(
@@ -297,10 +302,10 @@ fn recorded_decisions_are_reproducible() {
     assert_eq!(checked[0]["differs"], "it was decided with a different policy");
 
     let output = run(&["portfolio", "--data", text(&data_dir), "--json"], b"");
-    let portfolio = &lines(&out(&output))[0];
+    let portfolio = &lines(&stdout_text(&output))[0];
     let model = &portfolio["models"][0];
     assert_eq!((&model["scale"], &model["months"][0]["approved"]), (&json!("points"), &json!(1)));
-    let reported = out(&run(&["portfolio", "--data", text(&data_dir)], b""));
+    let reported = stdout_text(&run(&["portfolio", "--data", text(&data_dir)], b""));
     assert!(reported.contains("420 to 440") || reported.contains("440 to 460"), "{reported}");
 }
 
@@ -314,7 +319,7 @@ fn shared_facts_require_valid_consent() {
     let options = ["--policy", &policy, "--data", text(&data_dir), "--json"];
     let call = |command: &[&str], input: &str| {
         let output = run(&[command, &options[..]].concat(), input.as_bytes());
-        (code(&output), lines(&out(&output)))
+        (code(&output), lines(&stdout_text(&output)))
     };
     let (exit, decided) = call(&["decide"], &cases);
     assert_eq!((exit, &decided[0]["score"], &decided[1]["score"]), (0, &json!("380"), &json!("320")));
@@ -329,7 +334,7 @@ fn shared_facts_require_valid_consent() {
 
     let withdraw = ["decision", "withdraw", consent, "--account", "1001", "--data", text(&data_dir)];
     let output = run(&withdraw, b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     let (exit, reported) = call(&["decide"], &cases.replace("B-1", "B-4"));
     assert_eq!((exit, &reported[0]["recorded"]), (1, &json!("consent_withdrawn")));
     let (exit, checked) = call(&["decision", "check"], &cases);

@@ -7,7 +7,7 @@ use crate::fen;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-fn ops() -> PathBuf {
+fn ops_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
@@ -24,10 +24,10 @@ fn metric_names(text: &str) -> BTreeSet<String> {
 
 #[test]
 fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
-    let alerts = text(&ops().join("alerts/fen.yml"));
+    let alerts = text(&ops_dir().join("alerts/fen.yml"));
     let alert_names: BTreeSet<String> =
         alerts.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).map(str::to_owned).collect();
-    let runbooks: BTreeSet<String> = std::fs::read_dir(ops().join("runbooks"))
+    let runbooks: BTreeSet<String> = std::fs::read_dir(ops_dir().join("runbooks"))
         .unwrap()
         .map(|entry| entry.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned())
         // The other runbooks describe procedures that an operator starts without an alert.
@@ -45,7 +45,7 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
 
 #[test]
 fn dashboards_and_alerts_only_query_exposed_metrics() {
-    let cluster = ops().join("../cluster");
+    let cluster = ops_dir().join("../cluster");
     let exposed: BTreeSet<String> = [
         "src/gateway/metrics_page.rs",
         "src/gateway/sites.rs",
@@ -58,10 +58,10 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
     .iter()
     .flat_map(|file| metric_names(&text(&cluster.join(file))))
     .collect();
-    let dashboard = text(&ops().join("dashboards/fen.json"));
+    let dashboard = text(&ops_dir().join("dashboards/fen.json"));
     serde_json::from_str::<serde_json::Value>(&dashboard).unwrap();
     for queried in
-        metric_names(&dashboard).into_iter().chain(metric_names(&text(&ops().join("alerts/fen.yml"))))
+        metric_names(&dashboard).into_iter().chain(metric_names(&text(&ops_dir().join("alerts/fen.yml"))))
     {
         assert!(exposed.contains(&queried), "metric {queried} is queried but not exposed");
     }
@@ -69,13 +69,14 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
 
 #[test]
 fn example_configuration_parses() {
-    let config: fen_cluster::config::Config = toml::from_str(&text(&ops().join("deploy/node.toml"))).unwrap();
+    let config: fen_cluster::config::Config =
+        toml::from_str(&text(&ops_dir().join("deploy/node.toml"))).unwrap();
     assert_eq!((config.node, config.data.as_path()), (1, Path::new("/var/lib/fen")));
 }
 
 #[test]
 fn service_limits_restarts_and_keeps_data_private() {
-    let service = text(&ops().join("deploy/fen.service"));
+    let service = text(&ops_dir().join("deploy/fen.service"));
     // systemd only accepts these two in the unit section, and ignores them in any other.
     let (unit, rest) = service.split_once("[Service]").unwrap();
     for line in ["StartLimitIntervalSec=600", "StartLimitBurst=10"] {
@@ -88,8 +89,8 @@ fn service_limits_restarts_and_keeps_data_private() {
 
 #[test]
 fn containers_match_their_node_configurations() {
-    let compose = text(&ops().join("deploy/compose.yml"));
-    let image = text(&ops().join("../xtask/dist/src/image.rs"));
+    let compose = text(&ops_dir().join("deploy/compose.yml"));
+    let image = text(&ops_dir().join("../xtask/dist/src/image.rs"));
     assert!(
         compose.contains("image: fen:latest") && image.contains("\"fen:latest\""),
         "the compose file uses the image that is built"
@@ -99,7 +100,7 @@ fn containers_match_their_node_configurations() {
     let bank = directory.path().join("bank");
     let arguments = ["cluster", "prepare", fen::text(&bank), "10.77.0.11", "10.77.0.12", "10.77.0.13"];
     let prepared = fen::run(&arguments, b"");
-    assert_eq!(fen::code(&prepared), 0, "{}", fen::err(&prepared));
+    assert_eq!(fen::code(&prepared), 0, "{}", fen::stderr_text(&prepared));
     for (number, service) in (1..).zip(compose.split("\n  node-").skip(1).take(3)) {
         let config = text(&bank.join(format!("node-{number}/node.toml")));
         let config: fen_cluster::config::Config = toml::from_str(&config).unwrap();

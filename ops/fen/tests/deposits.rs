@@ -4,14 +4,14 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use std::path::Path;
 
 /// Runs a command on a ledger and asserts that it succeeds.
 fn run_ok(data: &Path, arguments: &[&str]) -> String {
     let output = run(&[arguments, &["--data", text(data)]].concat(), b"");
-    assert_eq!(code(&output), 0, "{arguments:?}: {}", err(&output));
-    out(&output)
+    assert_eq!(code(&output), 0, "{arguments:?}: {}", stderr_text(&output));
+    stdout_text(&output)
 }
 
 /// Runs a deposit for a year and returns its balance. With `has_mistake`, an erroneous payment is made and

@@ -10,7 +10,7 @@
 mod page;
 
 use crate::fen::SLOW_ELECTIONS;
-use fen_cluster::local::Layout;
+use fen_cluster::local::LocalClusterLayout;
 use page::{Block, Directive, Page, calls_in, code_in, links_in, output_matches};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -122,7 +122,7 @@ impl Drop for BackgroundCommand {
 fn run(page: &Page) -> Vec<String> {
     let directory = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(root().join("ops"), directory.path().join("ops")).unwrap();
-    let port = Layout::free_port(3).unwrap();
+    let port = LocalClusterLayout::free_port(3).unwrap();
     let mut background = Vec::new();
     let mut problems = Vec::new();
     for Block { line, directive: mark, script, output } in page.blocks() {
@@ -237,13 +237,14 @@ fn referenced_commands_files_and_sections_exist() {
 }
 
 /// Returns the name and help text of a command and of all its subcommands.
-fn help(command: &[String]) -> Vec<(String, String)> {
+fn collect_help_texts(command: &[String]) -> Vec<(String, String)> {
     let output = Command::new(FEN).args(command).arg("--help").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
     let subcommands =
         text.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
     let names = subcommands.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
-    let mut all: Vec<_> = names.flat_map(|name| help(&[command, &[name.to_owned()]].concat())).collect();
+    let mut all: Vec<_> =
+        names.flat_map(|name| collect_help_texts(&[command, &[name.to_owned()]].concat())).collect();
     all.push((format!("fen {} --help", command.join(" ")), text));
     all
 }
@@ -272,7 +273,7 @@ fn pages_and_help_use_standard_terms() {
     assert_eq!(find_jargon("Scribes `cluster/raft/src/scribe.rs` write"), ["'scribe': write log writer"]);
     let pages = pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..], &["CHANGELOG.md"]].concat());
     let texts = pages.into_iter().map(|page| (location(&page, 1), page.text));
-    let all: Vec<_> = texts.chain(help(&[])).collect();
+    let all: Vec<_> = texts.chain(collect_help_texts(&[])).collect();
     assert!(all.len() > 80, "expected many pages and commands, found {}", all.len());
     let problems = all.iter().flat_map(|(source, text)| {
         find_jargon(text).into_iter().map(move |problem| format!("{source}: {problem}"))

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{Session, code, err, out, run, text};
+use fen::{Session, code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 
 /// Returns the statuses in a reply.
@@ -86,7 +86,7 @@ fn invalid_utf8_and_overlong_lines_return_errors() {
     input.extend(std::iter::repeat_n(b' ', (16 << 20) + 1));
     input.extend(b"\n{\"op\":\"lookup_accounts\",\"ids\":[1]}");
     let output = run(&["exec"], &input);
-    let text = out(&output);
+    let text = stdout_text(&output);
     let lines: Vec<&str> = text.lines().collect();
     assert_eq!(lines.len(), 3, "{text}");
     assert!(lines[0].contains("invalid UTF-8"), "{text}");
@@ -111,10 +111,10 @@ fn command_files_are_accepted_in_common_encodings() {
         std::fs::write(&path, input).unwrap();
         let output = fen::fen(&["exec"]).stdin(std::fs::File::open(&path).unwrap()).output().unwrap();
         let null = "{\"op\":\"lookup_accounts\",\"results\":[null]}\n";
-        assert_eq!((code(&output), out(&output)), (0, null.repeat(2)), "{name}");
+        assert_eq!((code(&output), stdout_text(&output)), (0, null.repeat(2)), "{name}");
     }
     let output = run(&["exec"], b"[\n  {\"op\": \"tick\"}\n]\n");
-    assert!(out(&output).contains("a command must be on a single line"), "{}", out(&output));
+    assert!(stdout_text(&output).contains("a command must be on a single line"), "{}", stdout_text(&output));
 }
 
 #[test]
@@ -211,8 +211,8 @@ fn unusable_directory_is_named_in_the_error() {
     std::fs::write(&file, "no directory").unwrap();
     let output = run(&["exec", "--data", text(&file)], b"");
     assert_eq!(code(&output), 3);
-    assert!(err(&output).contains("a-file"), "{}", err(&output));
-    assert_eq!(out(&output), "");
+    assert!(stderr_text(&output).contains("a-file"), "{}", stderr_text(&output));
+    assert_eq!(stdout_text(&output), "");
 }
 
 #[test]

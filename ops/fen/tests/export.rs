@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use std::fs;
 use std::path::Path;
 
@@ -24,15 +24,15 @@ fn create_ledger(data: &Path) {
         lines.push(format!("{{\"op\":\"create_transfers\",\"events\":[{}]}}", events.join(",")));
     }
     let output = run(&["exec", "--data", text(data)], lines.join("\n").as_bytes());
-    assert_eq!(code(&output), 0, "{}", err(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
 }
 
 /// Returns the amounts in an export, in order.
 fn amounts(arguments: &[&str]) -> Vec<u64> {
     let arguments: Vec<&str> = ["export"].iter().chain(arguments).copied().collect();
     let output = run(&arguments, b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let table = out(&output);
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let table = stdout_text(&output);
     let mut lines = table.lines();
     let header: Vec<&str> = lines.next().unwrap().split(',').collect();
     let column = header.iter().position(|name| *name == "amount").unwrap();
@@ -51,14 +51,14 @@ fn export_applies_filters_and_reads_the_archive() {
     assert_eq!(amounts(&["--data", text(&data), "--to", "2020-01-01"]), [] as [u64; 0]);
     let file = directory.path().join("all.csv");
     let output = run(&["export", "--data", text(&data), "--out", text(&file), "--json"], b"");
-    assert_eq!(out(&output).trim(), r#"{"damaged":0,"records":70000}"#);
+    assert_eq!(stdout_text(&output).trim(), r#"{"damaged":0,"records":70000}"#);
     assert_eq!(fs::read_to_string(&file).unwrap().lines().count(), 70_001);
 
     let archive = |to: Option<&Path>, before: &str| {
         let mut arguments = vec!["archive", "--data", text(&data), "--before", before, "--json"];
         arguments.extend(to.map(|to| ["--to", text(to)]).into_iter().flatten());
         let output = run(&arguments, b"");
-        (code(&output), out(&output).trim().to_owned() + &err(&output))
+        (code(&output), stdout_text(&output).trim().to_owned() + &stderr_text(&output))
     };
     assert_eq!(archive(Some(&cold), "2020-01-01").0, 3, "there is no such directory");
     fs::create_dir(&cold).unwrap();
@@ -79,8 +79,8 @@ fn export_applies_filters_and_reads_the_archive() {
     fs::rename(&cold, directory.path().join("elsewhere")).unwrap();
     let output = run(&["export", "--data", text(&data)], b"");
     assert_eq!(code(&output), 1);
-    assert!(err(&output).contains("segment 0 is missing"), "{}", err(&output));
-    assert_eq!(out(&output).lines().count(), 1 + 70_000 - 65_536);
+    assert!(stderr_text(&output).contains("segment 0 is missing"), "{}", stderr_text(&output));
+    assert_eq!(stdout_text(&output).lines().count(), 1 + 70_000 - 65_536);
 }
 
 #[test]
@@ -91,6 +91,6 @@ fn invalid_export_arguments_are_reported() {
     assert!(!missing.exists());
     let mixed = ["export", "--data", text(&missing), "--from", "2026-03-01", "--to", "7"];
     let output = run(&mixed, b"");
-    assert!(code(&output) == 2 && err(&output).contains("both be dates"), "{}", err(&output));
+    assert!(code(&output) == 2 && stderr_text(&output).contains("both be dates"), "{}", stderr_text(&output));
     assert_eq!(code(&run(&["export", "--data", text(&missing), "--from", "soon"], b"")), 2);
 }

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{Session, code, err, out, run, text};
+use fen::{Session, code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
@@ -35,7 +35,7 @@ fn run_on(data: &Path, arguments: &[&str]) -> (i32, String, String) {
     let mut all = arguments.to_vec();
     all.extend(["--data", text(data)]);
     let output = run(&all, b"");
-    (code(&output), out(&output), err(&output))
+    (code(&output), stdout_text(&output), stderr_text(&output))
 }
 
 fn lines(output: &str) -> Vec<Value> {

@@ -5,7 +5,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
@@ -50,7 +50,7 @@ impl Bank {
     fn try_run(&self, command: &[&str]) -> (i32, String, String) {
         let data = self.directory.path().join("books");
         let output = run(&[command, &["--data", text(&data)]].concat(), b"");
-        (code(&output), out(&output), err(&output))
+        (code(&output), stdout_text(&output), stderr_text(&output))
     }
 
     fn run_ok(&self, command: &[&str]) -> String {

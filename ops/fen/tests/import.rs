@@ -5,7 +5,7 @@
 use crate::fen;
 use crate::nodes;
 
-use fen::{code, err, fen, out, run, text};
+use fen::{code, fen, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::fs;
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use tempfile::TempDir;
 
-const MAP: &str = r#"
+const MAPPING_TOML: &str = r#"
 namespace = "small-bank"
 key = ["Nr", "Datum"]
 order = "by running balance"
@@ -62,7 +62,7 @@ column = "Saldo"
 rounding = "0.05"
 "#;
 
-const HEAD: &str = "Nr;Datum;Konto;Währung;Text;Soll;Haben;Saldo\r\n";
+const CSV_HEADER: &str = "Nr;Datum;Konto;Währung;Text;Soll;Haben;Saldo\r\n";
 
 /// Rows for two accounts. Account A's second day is out of order, B's last balance is inconsistent, and one
 /// balance is rounded.
@@ -83,8 +83,8 @@ struct Bank {
 impl Bank {
     fn new(rows: &str) -> Self {
         let bank = Self { directory: tempfile::tempdir().unwrap() };
-        fs::write(bank.path("map.toml"), MAP).unwrap();
-        bank.write("bank.csv", &format!("{HEAD}{rows}"));
+        fs::write(bank.path("map.toml"), MAPPING_TOML).unwrap();
+        bank.write("bank.csv", &format!("{CSV_HEADER}{rows}"));
         bank
     }
 
@@ -114,16 +114,16 @@ impl Bank {
         let arguments: Vec<&str> =
             arguments.iter().map(String::as_str).chain(extra_arguments.iter().copied()).collect();
         let output = run(&arguments, b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
-        serde_json::from_str(&out(&output)).unwrap()
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+        serde_json::from_str(&stdout_text(&output)).unwrap()
     }
 
     /// Runs an import that must exit with this code, and returns its summary.
     fn import_with_exit_code(&self, books: &str, exit: i32) -> Value {
         let arguments = self.arguments(books);
         let output = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), b"");
-        assert_eq!(code(&output), exit, "{}", err(&output));
-        serde_json::from_str(&out(&output)).unwrap()
+        assert_eq!(code(&output), exit, "{}", stderr_text(&output));
+        serde_json::from_str(&stdout_text(&output)).unwrap()
     }
 
     /// Runs an import that must fail, and returns the exit code and standard error.
@@ -131,7 +131,7 @@ impl Bank {
         let arguments = self.arguments("books");
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let output = run(&arguments, b"");
-        (code(&output), err(&output))
+        (code(&output), stderr_text(&output))
     }
 }
 
@@ -206,7 +206,7 @@ fn row_order_and_batch_size_do_not_affect_the_result() {
     let sorted = bank.import("sorted", &[]);
     let mut rows: Vec<&str> = ROWS.split_inclusive("\r\n").collect();
     rows.rotate_left(4);
-    bank.write("bank.csv", &format!("{HEAD}{}", rows.concat()));
+    bank.write("bank.csv", &format!("{CSV_HEADER}{}", rows.concat()));
     let mixed = bank.import("mixed", &["--batch", "1"]);
     assert_eq!(mixed["digest"], sorted["digest"]);
     assert_eq!(mixed["balances"], sorted["balances"]);
@@ -261,7 +261,7 @@ fn invalid_mapping_is_a_usage_error() {
         ("number = 3", "numbr = 3", "numbr"),
     ] {
         let bank = Bank::new(ROWS);
-        fs::write(bank.path("map.toml"), MAP.replace(from, to)).unwrap();
+        fs::write(bank.path("map.toml"), MAPPING_TOML.replace(from, to)).unwrap();
         let (exit, stderr) = bank.import_failure();
         assert_eq!(exit, 2, "{stderr}");
         assert!(stderr.contains(expected), "{stderr}");
@@ -306,9 +306,13 @@ fn has_mark(imports: &Path) -> bool {
 fn import_without_a_directory_is_a_dry_run() {
     let bank = Bank::new(ROWS);
     let output = run(&["import", text(&bank.path("bank.csv")), "--map", text(&bank.path("map.toml"))], b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    assert!(out(&output).contains("dry run in memory"), "{}", out(&output));
-    assert!(out(&output).contains("EUR: debits 1,107.53 = credits 1,107.53"), "{}", out(&output));
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    assert!(stdout_text(&output).contains("dry run in memory"), "{}", stdout_text(&output));
+    assert!(
+        stdout_text(&output).contains("EUR: debits 1,107.53 = credits 1,107.53"),
+        "{}",
+        stdout_text(&output)
+    );
 }
 
 #[test]
@@ -323,8 +327,8 @@ fn accounts_are_imported_and_then_used_by_transfers() {
     let import = || {
         let (file, map, data) = (bank.path("accounts.csv"), bank.path("accounts.toml"), bank.path("books"));
         let output = run(&["import", "--json", text(&file), "--map", text(&map), "--data", text(&data)], b"");
-        assert_eq!(code(&output), 1, "{}", err(&output));
-        serde_json::from_str::<Value>(&out(&output)).unwrap()
+        assert_eq!(code(&output), 1, "{}", stderr_text(&output));
+        serde_json::from_str::<Value>(&stdout_text(&output)).unwrap()
     };
     let summary = import();
     assert_eq!((&summary["posted"], &summary["repeated"]), (&json!(2), &json!(1)));

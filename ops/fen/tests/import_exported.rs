@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
@@ -12,8 +12,8 @@ use std::path::Path;
 fn exec(data: &Path, commands: &[Value]) -> Vec<Value> {
     let lines: Vec<String> = commands.iter().map(Value::to_string).collect();
     let output = run(&["exec", "--data", text(data)], lines.join("\n").as_bytes());
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    out(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    stdout_text(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 /// Creates a ledger with a payment, a loan and three reservations: one partially posted, one voided and one
@@ -60,12 +60,12 @@ fn exported_ledger_round_trips() {
         [["--what", "accounts", "--out", text(&accounts)], ["--what", "transfers", "--out", text(&all)]]
     {
         let output = run(&[&["export", "--data", text(&old)], &arguments[..]].concat(), b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     }
     let import = || {
         let output = run(&["import", "--json", text(&all), text(&accounts), "--data", text(&new)], b"");
-        assert_eq!(code(&output), 0, "{} {}", out(&output), err(&output));
-        serde_json::from_str::<Value>(&out(&output)).unwrap()
+        assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
+        serde_json::from_str::<Value>(&stdout_text(&output)).unwrap()
     };
     let first = import();
     assert_eq!((&first["refused"], &first["present"]), (&json!(0), &json!(0)));
@@ -76,7 +76,7 @@ fn exported_ledger_round_trips() {
     );
     let balances = |data: &Path| {
         let output = run(&["trial-balance", "--json", "--data", text(data)], b"");
-        serde_json::from_str::<Value>(&out(&output)).unwrap()["lines"].clone()
+        serde_json::from_str::<Value>(&stdout_text(&output)).unwrap()["lines"].clone()
     };
     assert_eq!(balances(&new), balances(&old));
     let lookup = [json!({"op": "lookup_transfers", "ids": ["10", "12", "15"]})];
@@ -90,8 +90,8 @@ fn exported_ledger_round_trips() {
 /// Runs a command against a ledger and returns its JSON output.
 fn query_json(data: &Path, arguments: &[&str]) -> Value {
     let output = run(&[arguments, &["--json", "--data", text(data)]].concat(), b"");
-    assert_eq!(code(&output), 0, "{arguments:?}: {}", err(&output));
-    serde_json::from_str(&out(&output)).unwrap()
+    assert_eq!(code(&output), 0, "{arguments:?}: {}", stderr_text(&output));
+    serde_json::from_str(&stdout_text(&output)).unwrap()
 }
 
 /// Creates a ledger with loans that are in arrears, prepaid, charged and rescheduled, plus a limit and an
@@ -151,7 +151,7 @@ fn create_busy_ledger(data: &Path) {
 type Reservation = (Value, Value, u64);
 
 /// Returns the limits, and the reservations with their expiry times in seconds.
-fn positions(data: &Path) -> Vec<(Value, Vec<Reservation>)> {
+fn limits_and_reservations(data: &Path) -> Vec<(Value, Vec<Reservation>)> {
     let reply = &exec(data, &[json!({"op": "lookup_positions", "ids": ["1", "2", "3"]})])[0];
     let pending = |pending: &Value| {
         let second = pending["expires_at"].as_u64().unwrap_or_default() / 1_000_000_000;
@@ -173,13 +173,13 @@ fn full_bank_export_round_trips() {
     let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
     for (kind, file) in &files {
         let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     }
     let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
     let import = || {
         let output = run(&["import", "--json", loans, transfers, accounts, "--data", text(&new)], b"");
-        assert_eq!(code(&output), 0, "{} {}", out(&output), err(&output));
-        serde_json::from_str::<Value>(&out(&output)).unwrap()
+        assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
+        serde_json::from_str::<Value>(&stdout_text(&output)).unwrap()
     };
     let first = import();
     assert_eq!((&first["refused"], &first["present"]), (&json!(0), &json!(0)), "{first}");
@@ -192,8 +192,8 @@ fn full_bank_export_round_trips() {
     assert!(query_json(&old, &["loan", "5"])["days_past_due"].as_u64().unwrap() > 90);
     assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
     assert_eq!(query_json(&new, &["portfolio"]), query_json(&old, &["portfolio"]));
-    assert_eq!(positions(&new), positions(&old));
-    assert_eq!(positions(&new)[2].0, json!("8500"));
+    assert_eq!(limits_and_reservations(&new), limits_and_reservations(&old));
+    assert_eq!(limits_and_reservations(&new)[2].0, json!("8500"));
     assert_eq!(code(&run(&["verify", "--data", text(&new)], b"")), 0);
 
     let again = import();
@@ -306,11 +306,11 @@ fn loans_in_every_state_import_into_an_empty_ledger() {
     let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
     for (kind, file) in &files {
         let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     }
     let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
     let output = run(&["import", loans, transfers, accounts, "--data", text(&new)], b"");
-    assert_eq!(code(&output), 0, "{} {}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
 
     let ids: Vec<String> = (1..=36).map(|loan: u32| loan.to_string()).collect();
     let all = |data: &Path| exec(data, &[json!({"op": "lookup_loans", "ids": ids})])[0]["results"].clone();
@@ -356,16 +356,16 @@ fn automatic_postings_are_reproduced_after_import() {
         let mut arguments: Vec<&str> = command.split(' ').collect();
         arguments.extend(["--data", text(&old)]);
         let output = run(&arguments, b"");
-        assert_eq!(code(&output), 0, "{command}: {}", err(&output));
+        assert_eq!(code(&output), 0, "{command}: {}", stderr_text(&output));
     }
     let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
     for (kind, file) in &files {
         let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     }
     let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
     let output = run(&["import", loans, transfers, accounts, "--data", text(&new)], b"");
-    assert_eq!(code(&output), 0, "{} {}", out(&output), err(&output));
+    assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
     for data in [&old, &new] {
         exec(data, &[json!({"op": "day_end", "through": "2026-09-02"})]);
     }
@@ -383,7 +383,7 @@ fn file_with_unknown_columns_needs_a_mapping() {
     fs::write(&file, "date,amount\n2026-03-01,5\n").unwrap();
     let output = run(&["import", text(&file)], b"");
     assert_eq!(code(&output), 2);
-    assert!(err(&output).contains("fen import --guess"), "{}", err(&output));
+    assert!(stderr_text(&output).contains("fen import --guess"), "{}", stderr_text(&output));
 }
 
 #[test]
@@ -400,7 +400,7 @@ fn spreadsheet_export_has_amounts_dates_and_intact_ids() {
         ],
     );
     let output = run(&["export", "--spreadsheet", "--data", text(&data)], b"");
-    let table = out(&output);
+    let table = stdout_text(&output);
     let (header, row) = table.trim_end().split_once('\n').unwrap();
     assert!(header.starts_with("\u{feff}booked_on,value_on,id,kind"), "{header}");
     assert!(row.ends_with(",10,posted,1,0x7fffffffffffffffffffffffffffffff,1234.56,CNY,9,,"), "{row}");

@@ -5,7 +5,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
@@ -47,14 +47,14 @@ impl ImportFixture {
         let mut arguments = vec!["import", "--json", "--map", text(&map), "--data", text(&data)];
         arguments.extend(names.iter().map(|name| text(name)));
         let output = run(&arguments, b"");
-        let summary = serde_json::from_str(&out(&output)).unwrap_or_default();
-        ImportOutput { exit: code(&output), summary, errors: err(&output) }
+        let summary = serde_json::from_str(&stdout_text(&output)).unwrap_or_default();
+        ImportOutput { exit: code(&output), summary, errors: stderr_text(&output) }
     }
 
     fn exec(&self, command: &Value) -> Value {
         let output = run(&["exec", "--data", text(&self.path("books"))], command.to_string().as_bytes());
-        assert_eq!(code(&output), 0, "{}", err(&output));
-        serde_json::from_str(&out(&output)).unwrap()
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+        serde_json::from_str(&stdout_text(&output)).unwrap()
     }
 
     /// Returns an account's movements in ledger order, as minor units, code and day.
@@ -77,10 +77,10 @@ impl ImportFixture {
     }
 }
 
-const SIGNED: &str = "key = [\"date\", \"account\", \"amount\", \"text\"]\n[ledger]\nnumber = 978\n[date]\ncolumn = \"date\"\n\
+const SIGNED_AMOUNT_MAPPING: &str = "key = [\"date\", \"account\", \"amount\", \"text\"]\n[ledger]\nnumber = 978\n[date]\ncolumn = \"date\"\n\
     format = \"%d.%m.%Y\"\n[amount]\ncolumn = \"amount\"\ndecimals = 2\n[account]\ncolumn = \"account\"\nid = \"number\"\ncode = 1\n";
 
-const COLUMNS: &str = "key = [\"id\"]\n[ledger]\nnumber = 840\n[date]\ncolumn = \"date\"\nformat = \"%Y-%m-%d\"\n[amount]\n\
+const DEBIT_CREDIT_MAPPING: &str = "key = [\"id\"]\n[ledger]\nnumber = 840\n[date]\ncolumn = \"date\"\nformat = \"%Y-%m-%d\"\n[amount]\n\
     credit_column = \"credit\"\ndebit_column = \"debit\"\ndecimals = 2\n[account]\ncolumn = \"account\"\nid = \"number\"\ncode = 1\n";
 
 #[test]
@@ -88,12 +88,12 @@ fn negative_amount_in_debit_column_is_a_debit() {
     let fixture = ImportFixture::new();
     let head = "id,account,date,credit,debit\n1,7,2025-03-03,900.00,\n2,7,2025-03-04,0.00,-400.00\n";
     let file = format!("{head}3,7,2025-03-05,0,-35.50\n4,7,2025-03-06,0.00,0.00\n");
-    assert_eq!(fixture.import(COLUMNS, &[file.as_bytes()]).exit, 0);
+    assert_eq!(fixture.import(DEBIT_CREDIT_MAPPING, &[file.as_bytes()]).exit, 0);
     assert_eq!(fixture.amounts(7), [90_000, -40_000, -3_550, 0]);
 
     let fixture = ImportFixture::new();
     let mixed = format!("{head}3,7,2025-03-05,,35.50\n");
-    let imported = fixture.import(COLUMNS, &[mixed.as_bytes()]);
+    let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[mixed.as_bytes()]);
     assert_eq!(imported.exit, 1);
     assert!(
         imported.errors.contains("the debit on line 3 has a minus and the one on line 4 has none"),
@@ -101,7 +101,8 @@ fn negative_amount_in_debit_column_is_a_debit() {
         imported.errors
     );
     assert!(!fixture.path("books").exists());
-    let explicit_map = COLUMNS.replace("decimals = 2\n", "decimals = 2\nminus = \"reverses the row\"\n");
+    let explicit_map =
+        DEBIT_CREDIT_MAPPING.replace("decimals = 2\n", "decimals = 2\nminus = \"reverses the row\"\n");
     assert_eq!(fixture.import(&explicit_map, &[mixed.as_bytes()]).exit, 0);
     assert_eq!(fixture.amounts(7), [90_000, 40_000, -3_550]);
 }
@@ -110,14 +111,14 @@ fn negative_amount_in_debit_column_is_a_debit() {
 fn account_numbers_parse_in_any_number_format() {
     let fixture = ImportFixture::new();
     let file = "id,account,date,credit,debit\n1,4403.0,2025-03-03,54.00,\n2,\"4,403\",2025-03-04,,16.25\nTotal,8806,,54.00,16.25\n";
-    let imported = fixture.import(COLUMNS, &[file.as_bytes()]);
+    let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[file.as_bytes()]);
     assert_eq!((imported.exit, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(4_403), [5_400, -1_625]);
 }
 
 #[test]
 fn direction_column_does_not_flip_signed_amounts() {
-    let map = SIGNED.replace("%d.%m.%Y", "%Y-%m-%d").replace("\"text\"", "\"kind\"")
+    let map = SIGNED_AMOUNT_MAPPING.replace("%d.%m.%Y", "%Y-%m-%d").replace("\"text\"", "\"kind\"")
         + "[amount.sign]\ncolumn = \"kind\"\ncredit = [\"CREDIT\"]\ndebit = [\"DEBIT\"]\n[balance]\ncolumn = \"balance\"\n";
     let file = "account,kind,date,amount,balance\n7,CREDIT,2025-03-03,900.00,900.00\n7,Debit,2025-03-04,-400.00,500.00\n";
     let fixture = ImportFixture::new();
@@ -143,8 +144,10 @@ fn direction_column_does_not_flip_signed_amounts() {
 #[test]
 fn statement_imports_identically_in_every_encoding() {
     let rows = "Datum;Konto;Text;Betrag;Saldo\n03.03.2025;7;Bäckerei Groß;-15,50;84,50\n04.03.2025;7;Gehalt März;1250,00;1334,50\n";
-    let map =
-        SIGNED.replace("date\"", "Datum\"").replace("account\"", "Konto\"").replace("amount\"", "Betrag\"");
+    let map = SIGNED_AMOUNT_MAPPING
+        .replace("date\"", "Datum\"")
+        .replace("account\"", "Konto\"")
+        .replace("amount\"", "Betrag\"");
     let map = map.replace("\"text\"", "\"Text\"")
         + "[balance]\ncolumn = \"Saldo\"\nopening = \"from the first row\"\n";
     let rules = "[[code]]\nnumber = 77\nwhen = { Text = [\"GEHALT  märz\"] }\n";
@@ -193,7 +196,7 @@ fn statement_imports_identically_in_every_encoding() {
 
 /// Returns a mapping that explicitly specifies amounts like `-1.234,50`.
 fn decimal_comma_map() -> String {
-    SIGNED.replace("decimals = 2\n", "decimals = 2\ndecimal = \",\"\nthousands = \".\"\n")
+    SIGNED_AMOUNT_MAPPING.replace("decimals = 2\n", "decimals = 2\ndecimal = \",\"\nthousands = \".\"\n")
 }
 
 #[test]
@@ -216,7 +219,7 @@ fn resaved_rows_are_recognized_as_duplicates() {
     }
     // Without explicit separators, keys use amounts with a decimal point, but rows stored under the file's
     // original text are still found.
-    let imported = fixture.import(SIGNED, &[rows.as_bytes()]);
+    let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
     assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(7), [-123_450, 200]);
 }
@@ -239,7 +242,7 @@ fn rows_imported_as_latin_1_are_found_by_their_old_key() {
 
 #[test]
 fn reformatted_account_numbers_do_not_create_new_accounts() {
-    let named = SIGNED.replace("id = \"number\"\n", "");
+    let named = SIGNED_AMOUNT_MAPPING.replace("id = \"number\"\n", "");
     let rows = "date;account;text;amount\n03.03.2025;4711.0;a;-1,50\n";
     for spelling in ["4711.0", "4,711"] {
         let imported = ImportFixture::new().import(&named, &[rows.replace("4711.0", spelling).as_bytes()]);
@@ -277,8 +280,8 @@ fn loan_import_is_idempotent() {
     let import = || {
         let arguments = ["import", text(&file), "--map", text(&map), "--data", text(&data), "--json"];
         let output = run(&arguments, b"");
-        assert_eq!(code(&output), 0, "{} {}", out(&output), err(&output));
-        serde_json::from_str::<Value>(&out(&output)).unwrap()
+        assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
+        serde_json::from_str::<Value>(&stdout_text(&output)).unwrap()
     };
     let lookup = json!({"op": "lookup_loans", "ids": ["5", "6"]});
     assert_eq!((&import()["loans"], &import()["present"]), (&json!(2), &json!(2)));
@@ -302,7 +305,7 @@ fn identical_same_day_payments_are_each_posted_once() {
     let rows = "date,account,text,amount\n03.03.2025,7,top-up,50.00\n04.03.2025,7,ticket,-3.20\n04.03.2025,7,ticket,-3.20\n";
     let fixture = ImportFixture::new();
     for (posted, present) in [(3, 0), (0, 3)] {
-        let imported = fixture.import(SIGNED, &[rows.as_bytes()]);
+        let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
         assert_eq!(
             (imported.exit, &imported.summary["posted"], &imported.summary["present"]),
             (0, &json!(posted), &json!(present))
@@ -311,14 +314,14 @@ fn identical_same_day_payments_are_each_posted_once() {
     let twice = format!("{rows}{rows}");
     for files in [vec![twice.as_bytes()], vec![rows.as_bytes(), rows.as_bytes()]] {
         let other = ImportFixture::new();
-        let imported = other.import(SIGNED, &files);
+        let imported = other.import(SIGNED_AMOUNT_MAPPING, &files);
         assert_eq!(
             (imported.exit, &imported.summary["posted"], &imported.summary["overlapping"]),
             (0, &json!(3), &json!(3))
         );
     }
     let longer = format!("{rows}04.03.2025,7,ticket,-3.20\n");
-    let imported = fixture.import(SIGNED, &[longer.as_bytes()]);
+    let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[longer.as_bytes()]);
     assert_eq!((&imported.summary["posted"], &imported.summary["present"]), (&json!(1), &json!(3)));
     assert_eq!(fixture.amounts(7), [5_000, -320, -320, -320]);
 }
@@ -327,7 +330,8 @@ fn identical_same_day_payments_are_each_posted_once() {
 fn newest_first_statement_is_posted_chronologically() {
     let rows = "date;account;text;amount;balance\n04.03.2025;7;grocer;-20,00;175,00\n04.03.2025;7;refund;15,00;195,00\n\
         03.03.2025;7;book;-12,50;180,00\n03.03.2025;7;lunch;-7,50;192,50\n03.03.2025;7;transfer;100,00;200,00\n";
-    let map = SIGNED.to_owned() + "[balance]\ncolumn = \"balance\"\nopening = \"from the first row\"\n";
+    let map = SIGNED_AMOUNT_MAPPING.to_owned()
+        + "[balance]\ncolumn = \"balance\"\nopening = \"from the first row\"\n";
     for order in ["", "order = \"by running balance\"\n"] {
         let fixture = ImportFixture::new();
         let imported = fixture.import(&format!("{order}{map}"), &[rows.as_bytes()]);
@@ -345,7 +349,7 @@ fn newest_first_statement_is_posted_chronologically() {
 fn fees_are_posted_and_reverted_rows_skipped() {
     let rows = "date,account,text,amount,fee,state,balance\n03.03.2025,7,top-up,100.00,0.00,COMPLETED,100.00\n\
         04.03.2025,7,hotel,-80.00,0.00,REVERTED,\n05.03.2025,7,abroad,-10.00,0.50,COMPLETED,89.50\n";
-    let map = SIGNED.to_owned()
+    let map = SIGNED_AMOUNT_MAPPING.to_owned()
         + "[fee]\ncolumn = \"fee\"\ncontra = \"fees\"\ncode = 12\n[[skip]]\nwhen = { state = [\"reverted\"] }\n\
            [balance]\ncolumn = \"balance\"\n[[contra]]\nname = \"fees\"\nnumber = 2\ncode = 102\nwhen = { text = [\"-\"] }\n";
     let fixture = ImportFixture::new();
@@ -360,7 +364,8 @@ fn fees_are_posted_and_reverted_rows_skipped() {
 fn past_rows_import_into_an_active_ledger() {
     let one = "date;account;text;amount\n01.12.2025;7;wages;1.234,56\n15.12.2025;7;power;-45,00\n";
     let other = "date;account;text;amount\n01.12.2025;8;rent;500,00\n10.12.2025;8;power;-45,00\n16.12.2025;8;gas;-5,00\n";
-    let limited = SIGNED.replace("code = 1\n", "code = 1\nflags = [\"debits_must_not_exceed_credits\"]\n");
+    let limited = SIGNED_AMOUNT_MAPPING
+        .replace("code = 1\n", "code = 1\nflags = [\"debits_must_not_exceed_credits\"]\n");
     let fixture = ImportFixture::new();
     assert_eq!(fixture.import(&limited, &[one.as_bytes()]).exit, 0);
     let imported = fixture.import(&limited, &[other.as_bytes()]);
@@ -401,9 +406,9 @@ fn guessed_mapping_imports_the_file() {
         31.03.2025;Miete;-700,00;1.300,00\n28.03.2025;Gehalt;2.000,00;2.000,00\n";
     fs::write(&file, rows).unwrap();
     let output = run(&["import", "--guess", text(&file)], b"");
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    assert!(err(&output).contains("2025-03-31"), "{}", err(&output));
-    let map = out(&output);
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    assert!(stderr_text(&output).contains("2025-03-31"), "{}", stderr_text(&output));
+    let map = stdout_text(&output);
     for line in
         ["column = \"Betrag (EUR)\"", "format = \"%d.%m.%Y\"", "number = 978 # EUR", "decimal = \",\""]
     {
@@ -411,12 +416,12 @@ fn guessed_mapping_imports_the_file() {
     }
     fs::write(fixture.path("map.toml"), map).unwrap();
     let output = run(&["import", "--json", text(&file), "--map", text(&fixture.path("map.toml"))], b"");
-    let summary: Value = serde_json::from_str(&out(&output)).unwrap();
+    let summary: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
     assert_eq!((&summary["posted"], &summary["balances"]["agree"]), (&json!(2), &json!(2)));
 }
 
 /// A mapping that identifies rows by the bank's own number, which has leading zeros.
-const NUMBERED: &str = "key = [\"number\"]\n[ledger]\nnumber = 978\n[date]\ncolumn = \"date\"\nformat = \"%Y-%m-%d\"\n[amount]\n\
+const NUMBERED_ROWS_MAPPING: &str = "key = [\"number\"]\n[ledger]\nnumber = 978\n[date]\ncolumn = \"date\"\nformat = \"%Y-%m-%d\"\n[amount]\n\
     column = \"amount\"\ndecimals = 2\n[account]\ncolumn = \"account\"\nid = \"derived\"\ncode = 1\n";
 
 #[test]
@@ -426,8 +431,8 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
     let later = "2026-03-04,3,471,-10\n";
     for (first, second) in [(clean, saved), (saved, clean)] {
         let fixture = ImportFixture::new();
-        assert_eq!(fixture.import(NUMBERED, &[first.as_bytes()]).summary["posted"], json!(2));
-        let imported = fixture.import(NUMBERED, &[second.as_bytes()]);
+        assert_eq!(fixture.import(NUMBERED_ROWS_MAPPING, &[first.as_bytes()]).summary["posted"], json!(2));
+        let imported = fixture.import(NUMBERED_ROWS_MAPPING, &[second.as_bytes()]);
         assert_eq!(
             (imported.exit, &imported.summary["present"]),
             (0, &json!(2)),
@@ -435,7 +440,7 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
             imported.errors
         );
         // A new row is posted to the existing account.
-        let imported = fixture.import(NUMBERED, &[format!("{saved}{later}").as_bytes()]);
+        let imported = fixture.import(NUMBERED_ROWS_MAPPING, &[format!("{saved}{later}").as_bytes()]);
         assert_eq!(
             (&imported.summary["posted"], &imported.summary["present"]),
             (&json!(1), &json!(2)),
@@ -444,14 +449,14 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
         );
         assert_eq!(imported.summary["accounts_opened"], json!(0));
     }
-    let both = ImportFixture::new().import(NUMBERED, &[clean.as_bytes(), saved.as_bytes()]);
+    let both = ImportFixture::new().import(NUMBERED_ROWS_MAPPING, &[clean.as_bytes(), saved.as_bytes()]);
     assert!(
         both.exit == 1 && both.errors.contains("a spreadsheet has stripped leading zeros"),
         "{}",
         both.errors
     );
-    let shortened =
-        ImportFixture::new().import(NUMBERED, &[saved.replace(",1,", ",2.02603E+15,").as_bytes()]);
+    let shortened = ImportFixture::new()
+        .import(NUMBERED_ROWS_MAPPING, &[saved.replace(",1,", ",2.02603E+15,").as_bytes()]);
     assert!(
         shortened.errors.contains("'2.02603E+15' was shortened by a spreadsheet"),
         "{}",
@@ -468,7 +473,7 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     let account = json!({"id": 8, "ledger": 840, "code": 1, "flags": ["debits_must_not_exceed_credits"]});
     fixture.exec(&json!({"op": "create_accounts", "events": [account]}));
     for _attempt in 0..3 {
-        let imported = fixture.import(COLUMNS, &[rows.as_bytes()]);
+        let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[rows.as_bytes()]);
         assert_eq!((imported.exit, &imported.summary["refused"]), (1, &json!(1)), "{}", imported.errors);
         assert_eq!(
             imported.summary["not_posted"][0]["status"], "exceeds_credits",
@@ -477,7 +482,7 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     }
     fixture.exec(&json!({"op": "set_limits", "events": [{"account_id": 8, "limit": "5000"}]}));
     for (posted, present) in [(1, 2), (0, 3), (0, 3)] {
-        let imported = fixture.import(COLUMNS, &[rows.as_bytes()]);
+        let imported = fixture.import(DEBIT_CREDIT_MAPPING, &[rows.as_bytes()]);
         let found = (imported.exit, &imported.summary["posted"], &imported.summary["present"]);
         assert_eq!(found, (0, &json!(posted), &json!(present)), "{}", imported.errors);
     }
@@ -487,7 +492,8 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
 #[test]
 fn all_iban_spellings_map_to_one_account() {
     let fixture = ImportFixture::new();
-    let map = NUMBERED.replace("column = \"account\"\n", "name = \"DE89 3704 0044 0532 0130 00\"\n");
+    let map =
+        NUMBERED_ROWS_MAPPING.replace("column = \"account\"\n", "name = \"DE89 3704 0044 0532 0130 00\"\n");
     let row = "date,number,amount\n2026-03-02,17,5.00\n";
     assert_eq!(fixture.import(&map, &[row.as_bytes()]).exit, 0);
     let (rules, file, data) = (fixture.path("rules.toml"), fixture.path("refund.csv"), fixture.path("books"));
@@ -502,14 +508,14 @@ fn all_iban_spellings_map_to_one_account() {
         fs::write(&file, format!("id,credit_account,amount\nR-{number},{iban},1.00\n")).unwrap();
         let paid =
             run(&["batch", "submit", text(&file), "--rules", text(&rules), "--data", text(&data)], b"");
-        assert_eq!(code(&paid), 0, "{iban}: {}", err(&paid));
+        assert_eq!(code(&paid), 0, "{iban}: {}", stderr_text(&paid));
     }
     let account_view = run(&["account", "DE89 3704 0044 0532 0130 00", "--data", text(&data), "--json"], b"");
     assert!(
-        out(&account_view).replace(' ', "").contains("\"credits_posted\":\"800\""),
+        stdout_text(&account_view).replace(' ', "").contains("\"credits_posted\":\"800\""),
         "{}{}",
-        out(&account_view),
-        err(&account_view)
+        stdout_text(&account_view),
+        stderr_text(&account_view)
     );
 }
 
@@ -517,11 +523,12 @@ fn all_iban_spellings_map_to_one_account() {
 fn duplicate_column_is_selected_by_number() {
     let rows =
         "date,number,account,amount,currency,amount,currency\n2026-03-02,1,7,-15000.00,JPY,-92.50,EUR\n";
-    let imported = ImportFixture::new().import(NUMBERED, &[rows.as_bytes()]);
+    let imported = ImportFixture::new().import(NUMBERED_ROWS_MAPPING, &[rows.as_bytes()]);
     assert!(imported.exit == 2 && imported.errors.contains("by its number: 4 or 6"), "{}", imported.errors);
     let fixture = ImportFixture::new();
-    let map =
-        NUMBERED.replace("column = \"amount\"", "column = 6").replace("id = \"derived\"", "id = \"number\"");
+    let map = NUMBERED_ROWS_MAPPING
+        .replace("column = \"amount\"", "column = 6")
+        .replace("id = \"derived\"", "id = \"number\"");
     assert_eq!(fixture.import(&map, &[rows.as_bytes()]).exit, 0);
     assert_eq!(fixture.amounts(7), [-9_250]);
 }
@@ -533,7 +540,7 @@ fn uncertain_guesses_are_flagged() {
         let file = fixture.path("export.csv");
         fs::write(&file, rows).unwrap();
         let output = run(&["import", "--guess", text(&file)], b"");
-        (out(&output), err(&output))
+        (stdout_text(&output), stderr_text(&output))
     };
     let (map, _) = guess(
         "Date,Text,Type,Amount,Currency\n2026-03-02,Pay,Credit,2500.00,EUR\n2026-03-13,Rent,Debit,650.00,EUR\n2026-03-14,Plan,Neutral,1.00,EUR\n",
@@ -563,7 +570,7 @@ fn uncertain_guesses_are_flagged() {
 fn a_pipe_is_read_as_a_file() {
     let fixture = ImportFixture::new();
     let rows = b"date,number,account,amount\n2026-03-02,1,7,5.00\n";
-    assert_eq!(fixture.import(NUMBERED, &[rows]).exit, 0);
+    assert_eq!(fixture.import(NUMBERED_ROWS_MAPPING, &[rows]).exit, 0);
     let piped = run(
         &[
             "import",
@@ -576,8 +583,8 @@ fn a_pipe_is_read_as_a_file() {
         ],
         rows,
     );
-    let imported: Value = serde_json::from_str(&out(&piped)).unwrap();
-    assert_eq!((code(&piped), &imported["present"]), (0, &json!(1)), "{}", err(&piped));
+    let imported: Value = serde_json::from_str(&stdout_text(&piped)).unwrap();
+    assert_eq!((code(&piped), &imported["present"]), (0, &json!(1)), "{}", stderr_text(&piped));
 }
 
 /// Pairs of comma-separated cells: as the bank writes them, and as a spreadsheet saves them.
@@ -621,11 +628,11 @@ fn key_cells_reformatted_by_a_spreadsheet_match_the_same_row() {
 fn balance_and_total_rows_are_skipped() {
     let fixture = ImportFixture::new();
     let rows = "date,account,text,amount\n01.03.2025,7,Anfangssaldo,100.00\n03.03.2025,7,pay,50.00\n04.03.2025,7,gas,-20.00\n04.03.2025,7,Endsaldo,130.00\n";
-    let imported = fixture.import(SIGNED, &[rows.as_bytes()]);
+    let imported = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
     assert_eq!((imported.exit, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(imported.summary["passed_over"].as_array().unwrap().len(), 2);
     let list = "date,account,text,amount\n01.03.2025,7,a,1250.50\n01.03.2025,8,b,120.00\n01.03.2025,Summe,,1370.50\n";
-    for map in [SIGNED.to_owned(), SIGNED.replace("id = \"number\"\n", "")] {
+    for map in [SIGNED_AMOUNT_MAPPING.to_owned(), SIGNED_AMOUNT_MAPPING.replace("id = \"number\"\n", "")] {
         let imported = ImportFixture::new().import(&map, &[list.as_bytes()]);
         let counts = (imported.exit, &imported.summary["posted"], &imported.summary["accounts"]);
         assert_eq!(counts, (0, &json!(2), &json!(2)), "{}", imported.errors);
@@ -633,7 +640,7 @@ fn balance_and_total_rows_are_skipped() {
     let with_opening_balance =
         "date,account,text,amount\n01.03.2025,7,Opening balance,100.00\n03.03.2025,7,pay,50.00\n";
     assert_eq!(
-        ImportFixture::new().import(SIGNED, &[with_opening_balance.as_bytes()]).summary["posted"],
+        ImportFixture::new().import(SIGNED_AMOUNT_MAPPING, &[with_opening_balance.as_bytes()]).summary["posted"],
         json!(2)
     );
 }
@@ -641,8 +648,10 @@ fn balance_and_total_rows_are_skipped() {
 #[test]
 fn suspicious_rows_are_reported() {
     let imported = |rows: &str| {
-        let imported = ImportFixture::new()
-            .import(SIGNED, &[format!("date,account,text,amount,currency,info\n{rows}").as_bytes()]);
+        let imported = ImportFixture::new().import(
+            SIGNED_AMOUNT_MAPPING,
+            &[format!("date,account,text,amount,currency,info\n{rows}").as_bytes()],
+        );
         (imported.exit, imported.errors)
     };
     for (rows, expected) in [
@@ -665,7 +674,7 @@ fn guess_skips_unbooked_rows_and_detects_all_currencies() {
         let file = fixture.path("export.csv");
         fs::write(&file, rows).unwrap();
         let output = run(&["import", "--guess", text(&file)], b"");
-        (out(&output), err(&output))
+        (stdout_text(&output), stderr_text(&output))
     };
     let (map, _) =
         guess("Date,Text,Amount,Info\n2026-03-02,a,-5.00,Umsatz gebucht\n2026-03-03,b,9.00,Umsatz gebucht\n");

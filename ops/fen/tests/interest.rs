@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run};
+use fen::{code, run, stderr_text, stdout_text};
 use serde_json::{Value, json};
 
 const TERMS: &str = r#"{"currency": "CNY", "opened_on": "2026-01-05", "through": "2026-07-01",
@@ -15,8 +15,8 @@ const TERMS: &str = r#"{"currency": "CNY", "opened_on": "2026-01-05", "through":
 #[test]
 fn postings_are_one_object_with_amounts_as_strings() {
     let output = run(&["interest"], TERMS.as_bytes());
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let earned: Value = serde_json::from_str(&out(&output)).unwrap();
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let earned: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
     // The periods are 75 days; 20 days, then 72 days on the reduced balance; and 10 days.
     assert_eq!(
         earned,
@@ -39,11 +39,11 @@ fn postings_are_one_object_with_amounts_as_strings() {
 #[test]
 fn table_output_is_available() {
     let output = run(&["interest", "--table"], TERMS.as_bytes());
-    assert_eq!(out(&output).lines().nth(1), Some("  2026-03-21  interest    7.50"));
+    assert_eq!(stdout_text(&output).lines().nth(1), Some("  2026-03-21  interest    7.50"));
     assert!(
-        out(&output).ends_with("\n  CNY: interest 14.43, 0.37 % a year; balance 6,011.54\n"),
+        stdout_text(&output).ends_with("\n  CNY: interest 14.43, 0.37 % a year; balance 6,011.54\n"),
         "{}",
-        out(&output)
+        stdout_text(&output)
     );
     assert_eq!(code(&run(&["interest", "--table", "--json"], TERMS.as_bytes())), 2);
 }
@@ -60,8 +60,8 @@ fn invalid_terms_report_the_field() {
     ] {
         let output = run(&["interest"], TERMS.replace(from, to).as_bytes());
         assert_eq!(code(&output), 1, "{to}");
-        assert_eq!(out(&output), "", "{to}");
-        assert!(err(&output).starts_with(&format!("fen: {field}: ")), "{}", err(&output));
+        assert_eq!(stdout_text(&output), "", "{to}");
+        assert!(stderr_text(&output).starts_with(&format!("fen: {field}: ")), "{}", stderr_text(&output));
     }
     assert_eq!(code(&run(&["interest"], b"")), 1);
 }

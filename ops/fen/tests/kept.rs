@@ -48,7 +48,7 @@ fn unpacked(release: &Path, name: &str) -> TempDir {
 }
 
 /// The token file of the caller, for nodes that authenticate users.
-const AUDITOR: &str = "people/auditor-1";
+const AUDITOR_TOKEN_FILE: &str = "people/auditor-1";
 
 /// Replays the queries recorded with a release and compares the responses. `location` holds the arguments
 /// that locate the ledger. Queries about payment files and the audit trail run only if `files` is given.
@@ -65,8 +65,8 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
         let arguments =
             query.split(' ').map(|word| if word == "FILES" { files.unwrap_or_default() } else { word });
         let mut fen = fen();
-        if directory.join(AUDITOR).exists() {
-            fen.env("FEN_TOKEN", AUDITOR);
+        if directory.join(AUDITOR_TOKEN_FILE).exists() {
+            fen.env("FEN_TOKEN", AUDITOR_TOKEN_FILE);
         }
         let mut child = fen
             .current_dir(directory)
@@ -124,9 +124,9 @@ fn released_ledger_opens_and_responds_unchanged() {
 }
 
 /// A `fen dev` process that is stopped gracefully on drop.
-struct Dev(Child);
+struct DevClusterProcess(Child);
 
-impl Dev {
+impl DevClusterProcess {
     /// Starts the three nodes in `directory/cluster` and waits until they are ready.
     fn start(directory: &Path, port: &str) -> Self {
         let dev = fen()
@@ -142,7 +142,7 @@ impl Dev {
     }
 }
 
-impl Drop for Dev {
+impl Drop for DevClusterProcess {
     fn drop(&mut self) {
         let interrupted =
             std::process::Command::new("kill").args(["-INT", &self.0.id().to_string()]).status();
@@ -157,7 +157,7 @@ fn released_cluster_starts_and_responds_unchanged() {
     const PORT: &str = "21611";
     for release in release_directories() {
         let directory = unpacked(&release, "cluster");
-        let _cluster = Dev::start(directory.path(), PORT);
+        let _cluster = DevClusterProcess::start(directory.path(), PORT);
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
         // This cluster has no access control, and keeps the rules of its release until it is upgraded.

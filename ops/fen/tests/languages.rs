@@ -1,7 +1,7 @@
 //! Tests the Chinese help, output, tables and rejections that bank staff read, and that machine-readable
 //! output is unchanged.
 
-use crate::fen::{code, err, out, text};
+use crate::fen::{code, stderr_text, stdout_text, text};
 use std::process::Output;
 
 /// Runs `fen` in a Chinese locale.
@@ -20,7 +20,7 @@ impl Workstation {
 
     fn run_in_chinese(&self, command: &str) -> String {
         let output = self.run_with_env(&[("LANG", "zh_CN.UTF-8")], command);
-        out(&output) + &err(&output)
+        stdout_text(&output) + &stderr_text(&output)
     }
 }
 
@@ -128,9 +128,9 @@ fn help_and_usage_errors_are_translated() {
         ("help loan", 0, "查看贷款：状态"),
     ] {
         let output = workstation.run_with_env(&[("LC_ALL", "zh_CN.UTF-8")], command);
-        let text_output = out(&output) + &err(&output);
+        let text_output = stdout_text(&output) + &stderr_text(&output);
         assert!(code(&output) == exit && text_output.contains(expected), "{command}: {text_output}");
-        assert_eq!(out(&output).is_empty(), exit != 0, "{command}");
+        assert_eq!(stdout_text(&output).is_empty(), exit != 0, "{command}");
     }
 }
 
@@ -158,14 +158,18 @@ fn machine_output_is_identical_in_every_language() {
     ] {
         let [english_output, chinese] =
             ["en", "zh"].map(|name| workstation.run_with_env(&[("FEN_LANG", name)], command));
-        assert_eq!(out(&english_output), out(&chinese), "{command}");
+        assert_eq!(stdout_text(&english_output), stdout_text(&chinese), "{command}");
         let is_for_programs = command.starts_with("export");
-        assert!(!is_for_programs || err(&english_output) == err(&chinese), "{command}: {}", err(&chinese));
+        assert!(
+            !is_for_programs || stderr_text(&english_output) == stderr_text(&chinese),
+            "{command}: {}",
+            stderr_text(&chinese)
+        );
         assert_eq!(code(&english_output), code(&chinese), "{command}");
     }
     let path = workstation.directory.path().join("books");
     assert!(
-        err(&workstation.run_with_env(
+        stderr_text(&workstation.run_with_env(
             &[("LANG", "zh_CN.UTF-8"), ("FEN_LANG", "en")],
             &format!("account 9 --data {}", text(&path))
         ))

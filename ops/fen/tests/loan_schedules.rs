@@ -3,7 +3,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run};
+use fen::{code, run, stderr_text, stdout_text};
 use serde_json::{Map, Value, json};
 
 /// Term values to combine. Each combination becomes a separate product.
@@ -56,8 +56,8 @@ fn planned_rows(combination: &Map<String, Value>) -> Vec<(String, String, String
     terms.insert("currency".into(), json!("CNY"));
     terms.insert("disbursed_on".into(), json!("2024-01-31"));
     let output = run(&["schedule"], Value::Object(terms).to_string().as_bytes());
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let schedule: Value = serde_json::from_str(&out(&output)).expect("JSON");
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let schedule: Value = serde_json::from_str(&stdout_text(&output)).expect("JSON");
     let minor = |money: &Value| text(money).replace('.', "").trim_start_matches('0').to_owned();
     let row = |row: &Value| (text(&row["due"]), minor(&row["principal"]), minor(&row["interest"]));
     schedule["instalments"].as_array().expect("rows").iter().map(row).collect()
@@ -95,8 +95,8 @@ fn booked_loan_matches_its_schedule() {
     }
     let input = commands.iter().map(Value::to_string).collect::<Vec<_>>().join("\n");
     let output = run(&["exec"], input.as_bytes());
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let replies = out(&output);
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let replies = stdout_text(&output);
     let lookups = replies.lines().filter(|line| line.contains("\"lookup_loans\""));
     let booked: Vec<_> =
         lookups.map(|line| booked_rows(&serde_json::from_str(line).expect("JSON"))).collect();

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{Session, code, err, out, run};
+use fen::{Session, code, run, stderr_text, stdout_text};
 use serde_json::{Value, json};
 
 fn execute(session: &mut Session, command: &Value) -> Value {
@@ -130,7 +130,7 @@ fn product_files_are_validated_and_registered() {
     let example = format!("{}/../examples/products/microloan.toml", env!("CARGO_MANIFEST_DIR"));
     let run_product = |arguments: &[&str]| {
         let output = run(&[&["product"], arguments].concat(), b"");
-        (code(&output), out(&output) + &err(&output))
+        (code(&output), stdout_text(&output) + &stderr_text(&output))
     };
     let (exit, message) = run_product(&[&example]);
     assert!(exit == 0 && message.contains("only checked"), "{message}");
@@ -248,7 +248,7 @@ fn loan_is_quoted_previewed_repriced_waived_and_settled() {
     let fen = |line: &str, input: &str| {
         let arguments: Vec<&str> = line.split(' ').chain(["--data", data]).collect();
         let output = run(&arguments, input.as_bytes());
-        (code(&output), out(&output) + &err(&output))
+        (code(&output), stdout_text(&output) + &stderr_text(&output))
     };
     let setup = [
         json!({"op": "create_accounts", "events": [{"id": 1, "ledger": 156, "code": 1}]}),

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use std::path::{Path, PathBuf};
 
 /// A ledger with a customer, a loan and a payment, in a directory that documents are written to.
@@ -25,7 +25,7 @@ impl Bank {
             &format!("product {product}"),
             "loan disburse 1001 12000.00 --loan 5 --product 102 --annual-rate 12 --periods 12 --on 2026-03-02",
         ] {
-            bank.does(command);
+            bank.run_ok(command);
         }
         bank
     }
@@ -34,15 +34,15 @@ impl Bank {
         self.directory.path().join(name)
     }
 
-    fn tries(&self, command: &str) -> (i32, String) {
+    fn try_run(&self, command: &str) -> (i32, String) {
         let data = self.path("books");
         let arguments: Vec<&str> = command.split(' ').chain(["--data", text(&data)]).collect();
         let output = run(&arguments, b"");
-        (code(&output), out(&output) + &err(&output))
+        (code(&output), stdout_text(&output) + &stderr_text(&output))
     }
 
-    fn does(&self, command: &str) -> String {
-        let (exit, message) = self.tries(command);
+    fn run_ok(&self, command: &str) -> String {
+        let (exit, message) = self.try_run(command);
         assert_eq!(exit, 0, "{command}: {message}");
         message
     }
@@ -50,7 +50,7 @@ impl Bank {
     /// Writes a document to a file and returns its content.
     fn write_document(&self, document: &str, name: &str) -> Vec<u8> {
         let path = self.path(name);
-        self.does(&format!("paper {document} --out {}", text(&path)));
+        self.run_ok(&format!("paper {document} --out {}", text(&path)));
         std::fs::read(path).unwrap()
     }
 }
@@ -75,9 +75,9 @@ fn a_customer_gets_statement_receipt_and_schedule() {
     for document in ["statement 1001", "receipt 77", "schedule 5", "rate --loan 5"] {
         assert!(is_pdf(&bank.write_document(document, "paper.pdf")), "{document}");
     }
-    let (exit, message) = bank.tries("paper reminder 5");
+    let (exit, message) = bank.try_run("paper reminder 5");
     assert_eq!((exit, message.contains("loan 5 is not past due")), (1, true), "{message}");
-    let (exit, message) = bank.tries("paper statement 1001 --out statement.doc");
+    let (exit, message) = bank.try_run("paper statement 1001 --out statement.doc");
     assert_eq!((exit, message.contains("must end in .pdf or .csv")), (2, true), "{message}");
 }
 
@@ -85,7 +85,7 @@ fn a_customer_gets_statement_receipt_and_schedule() {
 fn monthly_statements_cover_only_accounts_with_entries() {
     let bank = Bank::new();
     let outbox = bank.path("outbox");
-    let message = bank.does(&format!("paper statements --month 2026-03 --csv --folder {}", text(&outbox)));
+    let message = bank.run_ok(&format!("paper statements --month 2026-03 --csv --folder {}", text(&outbox)));
     let files: Vec<String> = std::fs::read_dir(&outbox)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
@@ -96,20 +96,20 @@ fn monthly_statements_cover_only_accounts_with_entries() {
 #[test]
 fn statements_are_mailed_once_to_customers_with_an_address() {
     let bank = Bank::new();
-    bank.does("pay 1 1002 10.00");
-    bank.does("customer 1001 --email anna@mail.example");
+    bank.run_ok("pay 1 1002 10.00");
+    bank.run_ok("customer 1001 --email anna@mail.example");
     let (settings, mails, outbox) = (bank.path("books/batches"), bank.path("mails"), bank.path("outbox"));
     std::fs::create_dir_all(&settings).unwrap();
     let send_command = format!("paper statements --month 2026-03 --csv --mail --folder {}", text(&outbox));
-    let (exit, message) = bank.tries(&send_command);
+    let (exit, message) = bank.try_run(&send_command);
     assert_eq!((exit, message.contains("2026-03-31 is not closed yet")), (1, true), "{message}");
-    bank.does("day-end run --through 2026-03-31");
-    let (exit, message) = bank.tries(&send_command);
+    bank.run_ok("day-end run --through 2026-03-31");
+    let (exit, message) = bank.try_run(&send_command);
     assert_eq!((exit, message.contains("set the bank's address")), (2, true), "{message}");
     let command =
         format!("[mail]\nfrom = 'bank@bank.example'\ncommand = ['sh', '-c', 'cat >> {}']\n", text(&mails));
     std::fs::write(settings.join("paper.toml"), command).unwrap();
-    assert!(bank.does(&send_command).contains("2 statements"), "one is sent and one is left to be printed");
+    assert!(bank.run_ok(&send_command).contains("2 statements"), "one is sent and one is left to be printed");
     let mail = std::fs::read_to_string(&mails).unwrap();
     assert!(
         mail.contains("To: anna@mail.example\r\n") && mail.matches("MIME-Version").count() == 1,
@@ -118,22 +118,22 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
     assert!(outbox.join("sent/statement-1001-2026-03.csv").exists());
     assert!(outbox.join("statement-1002-2026-03.csv").exists(), "this customer has no email address");
     assert!(
-        bank.does(&send_command).contains("1 statement in"),
+        bank.run_ok(&send_command).contains("1 statement in"),
         "only the customer without an address remains"
     );
     assert_eq!(std::fs::read_to_string(&mails).unwrap(), mail, "nothing must be sent twice");
 
     for command in ["account open 1003 --currency CNY", "customer 1003 --name Bernd --email b@mail.example"] {
-        bank.does(command);
+        bank.run_ok(command);
     }
     for command in ["pay 1001 1003 1.00", "pay 1003 1001 1.00", "day-end run --through 2026-04-30"] {
-        bank.does(command);
+        bank.run_ok(command);
     }
-    bank.does(&send_command.replace("--month 2026-03", "--month 2026-04"));
+    bank.run_ok(&send_command.replace("--month 2026-03", "--month 2026-04"));
     let sent =
         |name: &str| std::fs::read_to_string(outbox.join(format!("sent/statement-{name}.csv"))).unwrap();
     assert!(sent("1003-2026-04").contains("Bernd") && sent("1001-2026-04").contains("Bernd"));
-    bank.does("customer erase 1003");
+    bank.run_ok("customer erase 1003");
     assert_eq!([sent("1003-2026-04"), sent("1001-2026-04")], ["", ""]);
     assert!(sent("1001-2026-03").contains("Anna"));
 }
@@ -141,11 +141,11 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
 #[test]
 fn chinese_pdf_reports_a_missing_font() {
     let bank = Bank::new();
-    bank.does("customer 1001 --name 王伟");
+    bank.run_ok("customer 1001 --name 王伟");
     let settings = bank.path("books/batches");
     std::fs::create_dir_all(&settings).unwrap();
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\nfont = '/there/is/no/font.ttf'\n").unwrap();
-    let (exit, message) = bank.tries("paper statement 1001");
+    let (exit, message) = bank.try_run("paper statement 1001");
     assert_eq!((exit, message.contains("no installed font has the character")), (1, true), "{message}");
     // CSV output needs no font.
     let statement = String::from_utf8(bank.write_document("statement 1001", "statement.csv")).unwrap();
@@ -153,7 +153,7 @@ fn chinese_pdf_reports_a_missing_font() {
     // Installed fonts are found automatically.
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\n").unwrap();
     let path = bank.path("paper.pdf");
-    let (exit, message) = bank.tries(&format!("paper statement 1001 --out {}", text(&path)));
+    let (exit, message) = bank.try_run(&format!("paper statement 1001 --out {}", text(&path)));
     let has_font = Path::new("/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc").exists();
     assert!(exit == 0 && is_pdf(&std::fs::read(&path).unwrap()) || !has_font && exit == 1, "{message}");
 }
@@ -164,7 +164,7 @@ impl Bank {
     }
 
     fn assert_rejected(&self, document: &str, reason: &str) {
-        let (exit, message) = self.tries(&format!("paper {document} --out {}", text(&self.path("no.csv"))));
+        let (exit, message) = self.try_run(&format!("paper {document} --out {}", text(&self.path("no.csv"))));
         assert_eq!((exit, message.contains(reason)), (1, true), "{document}: {message}");
     }
 }
@@ -183,7 +183,7 @@ fn receipt_shows_what_was_paid_and_when() {
         "reverse 71",
         "loan repay 5 2000.00 --id 75",
     ] {
-        bank.does(command);
+        bank.run_ok(command);
     }
     bank.assert_rejected("receipt 72", "no money was paid");
     bank.assert_rejected("receipt 73", "no money was paid");
@@ -195,7 +195,7 @@ fn receipt_shows_what_was_paid_and_when() {
         let receipt = bank.csv(&format!("receipt {payment}"));
         assert!(lines.iter().all(|line| receipt.contains(line)), "{receipt}");
     }
-    bank.does("reverse 75");
+    bank.run_ok("reverse 75");
     let receipt = bank.csv("receipt 75");
     assert!(receipt.contains("(reversed)") && receipt.contains("2,000.00 CNY"), "{receipt}");
 }
@@ -209,19 +209,19 @@ fn loan_letters_follow_the_product_and_the_state() {
              amortisation = 'equal_instalment'\nauto_debit = {collects}\n"
         );
         std::fs::write(bank.path("product.toml"), product).unwrap();
-        bank.does(&format!("product {}", text(&bank.path("product.toml"))));
-        bank.does(&format!(
+        bank.run_ok(&format!("product {}", text(&bank.path("product.toml"))));
+        bank.run_ok(&format!(
             "loan disburse 1002 600.00 --loan {loan} --product {loan} --annual-rate 12 --periods 3"
         ));
     }
-    bank.does("pay 1002 1 1200.00");
-    bank.does("day-end run --through 2026-04-10");
+    bank.run_ok("pay 1002 1 1200.00");
+    bank.run_ok("day-end run --through 2026-04-10");
     assert!(bank.csv("reminder 6").contains("instruct us to repay"));
     assert!(bank.csv("reminder 7").contains("from which we collect it"));
-    bank.does("loan reschedule 7 --rate 8 --on 2026-04-08");
+    bank.run_ok("loan reschedule 7 --rate 8 --on 2026-04-08");
     assert!(bank.csv("rate --loan 7 --from 2026-04-08").contains("is 8 % a year"));
     bank.assert_rejected("rate --loan 7 --from 2026-04-07", "applies from 2026-04-08");
-    bank.does("loan write-off 6");
+    bank.run_ok("loan write-off 6");
     assert!(bank.csv("schedule 6").contains("does not release you from the debt. You owe 6"));
     bank.assert_rejected("reminder 6", "the debt remains");
 }
@@ -234,8 +234,8 @@ fn deposit_rate_notice_has_the_rates_of_its_date() {
         introductory = { months = 1, annual_rate = '4' }\n\
         changes = [{ on = '2026-06-01', annual_rate = '2.5' }]\n";
     std::fs::write(bank.path("deposit.toml"), product).unwrap();
-    bank.does(&format!("deposit product {}", text(&bank.path("deposit.toml"))));
-    bank.does("deposit open 1002 --product 210");
+    bank.run_ok(&format!("deposit product {}", text(&bank.path("deposit.toml"))));
+    bank.run_ok("deposit open 1002 --product 210");
     for (from, rate) in [
         ("2026-04-01", "4 % a year\r\n"),
         ("2026-04-02", "\"1 % a year; 2 % a year on the part of the balance above 5,000.00 CNY\""),
@@ -250,10 +250,11 @@ fn deposit_rate_notice_has_the_rates_of_its_date() {
 #[test]
 fn unprintable_name_fails_only_its_own_statement() {
     let bank = Bank::new();
-    bank.does("customer 1001 --name سارة");
-    bank.does("pay 1001 1002 5.00");
+    bank.run_ok("customer 1001 --name سارة");
+    bank.run_ok("pay 1001 1002 5.00");
     let outbox = bank.path("outbox");
-    let (exit, message) = bank.tries(&format!("paper statements --month 2026-03 --folder {}", text(&outbox)));
+    let (exit, message) =
+        bank.try_run(&format!("paper statements --month 2026-03 --folder {}", text(&outbox)));
     assert_eq!((exit, message.contains("no statement for account 1001")), (1, true), "{message}");
     assert!(is_pdf(&std::fs::read(outbox.join("statement-1002-2026-03.pdf")).unwrap()));
 }

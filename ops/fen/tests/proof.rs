@@ -5,13 +5,13 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use fen_ledger::{AccountId, Amount, Code, Ledger, LedgerCode, Transfer, TransferId};
 use serde_json::Value;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-const OPEN: &str =
+const CREATE_ACCOUNTS_COMMAND: &str =
     r#"{"op":"create_accounts","events":[{"id":1,"ledger":156,"code":1},{"id":2,"ledger":156,"code":1}]}"#;
 
 /// A directory with a signing key and a ledger.
@@ -22,7 +22,7 @@ struct Bank {
 impl Bank {
     fn new(transfers: u32) -> Self {
         let bank = Self { directory: tempfile::tempdir().unwrap() };
-        bank.exec(OPEN);
+        bank.exec(CREATE_ACCOUNTS_COMMAND);
         bank.post(1, transfers);
         bank.fen(&["key", "--name", "ledger.bank.example/retail", "--out", "@bank.key"]);
         bank
@@ -34,7 +34,7 @@ impl Bank {
 
     fn exec(&self, lines: &str) {
         let output = run(&["exec", "--data", text(&self.path("books"))], lines.as_bytes());
-        assert_eq!(code(&output), 0, "{}", err(&output));
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
     }
 
     fn post(&self, first: u32, count: u32) {
@@ -62,7 +62,7 @@ impl Bank {
         let arguments: Vec<&str> =
             ["proof"].into_iter().chain(arguments.iter().map(String::as_str)).collect();
         let output = run(&arguments, b"");
-        (code(&output), out(&output), err(&output))
+        (code(&output), stdout_text(&output), stderr_text(&output))
     }
 
     fn fen(&self, arguments: &[&str]) -> String {
@@ -83,7 +83,7 @@ impl Bank {
 
     fn verify(&self) -> (i32, Value) {
         let output = run(&["verify", "--json", "--data", text(&self.path("books"))], b"");
-        (code(&output), serde_json::from_str(&out(&output)).unwrap_or_default())
+        (code(&output), serde_json::from_str(&stdout_text(&output)).unwrap_or_default())
     }
 
     /// Writes an edited copy of a file.

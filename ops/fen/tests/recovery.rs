@@ -4,7 +4,7 @@ mod lost_shard;
 
 use crate::nodes::{Nodes, wait_until};
 use fen_api::{Client, ClientOptions};
-use fen_cluster::local::Layout;
+use fen_cluster::local::LocalClusterLayout;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::Path;
@@ -107,7 +107,7 @@ impl Sites {
         response.contains(&format!("\"credits_posted\":\"{amount}\""))
     }
 
-    fn span(&self, backups: &str) -> Value {
+    fn archive_status(&self, backups: &str) -> Value {
         let output = self.nodes.run(&["cluster", "archive", backups, "--archive", "archive", "--json"]);
         serde_json::from_slice(&output.stdout).unwrap()
     }
@@ -118,7 +118,7 @@ impl Sites {
         let now = fen_cluster::backup::RestorePoint::format_time(u64::try_from(now).unwrap());
         let mut end = String::new();
         wait_until("the logs should be archived", async || {
-            let span = self.span("backup");
+            let span = self.archive_status("backup");
             span["moments"].as_array().unwrap().last().unwrap()["until"]
                 .as_str()
                 .unwrap()
@@ -284,7 +284,7 @@ async fn a_node_on_an_older_disk_does_not_append_to_the_archive() {
     })
     .await;
     wait_until("the archive is marked", async || {
-        sites.span("backup")["diverged"].as_array().unwrap().contains(&json!(1))
+        sites.archive_status("backup")["diverged"].as_array().unwrap().contains(&json!(1))
     })
     .await;
 
@@ -344,7 +344,7 @@ async fn probed_cluster(size: u64) -> Nodes {
     let mut nodes = Nodes::new();
     for node in 1..=size {
         nodes.write_config(node, "c0ffee");
-        let port = Layout::free_port(1).unwrap();
+        let port = LocalClusterLayout::free_port(1).unwrap();
         edit_config(&nodes, node, |text| format!("watch_address = \"127.0.0.1:{port}\"\n{text}"));
         nodes.start(node);
     }
@@ -395,7 +395,7 @@ async fn a_removed_node_and_a_node_that_receives_no_entries_are_not_ready() {
 
     // Node 3 reaches its peers, but listens where they do not look for it.
     nodes.kill(3);
-    let (client, port) = (nodes.endpoints(&[3]).remove(0), Layout::free_port(1).unwrap());
+    let (client, port) = (nodes.endpoints(&[3]).remove(0), LocalClusterLayout::free_port(1).unwrap());
     edit_config(&nodes, 3, |text| {
         let peer = text.lines().find_map(|line| line.strip_prefix("peer_address = ")).unwrap();
         let moved = text.replace(peer, &format!("\"127.0.0.1:{port}\""));

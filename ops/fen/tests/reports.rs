@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -31,22 +31,26 @@ fn create_ledger(directory: &Path) {
     ];
     let input = commands.iter().map(Value::to_string).collect::<Vec<_>>().join("\n");
     let output = run(&["exec", "--data", text(directory)], input.as_bytes());
-    assert_eq!(code(&output), 0, "{}", out(&output));
-    assert!(!out(&output).contains("must") && !out(&output).contains("not_found"), "{}", out(&output));
+    assert_eq!(code(&output), 0, "{}", stdout_text(&output));
+    assert!(
+        !stdout_text(&output).contains("must") && !stdout_text(&output).contains("not_found"),
+        "{}",
+        stdout_text(&output)
+    );
 }
 
 fn run_json(directory: &Path, command: &[&str]) -> Value {
     let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(directory), "--json"]).collect();
     let output = run(&arguments, b"");
-    assert_eq!(code(&output), 0, "{command:?}: {}{}", out(&output), err(&output));
-    serde_json::from_str(&out(&output)).unwrap()
+    assert_eq!(code(&output), 0, "{command:?}: {}{}", stdout_text(&output), stderr_text(&output));
+    serde_json::from_str(&stdout_text(&output)).unwrap()
 }
 
 fn run_text(directory: &Path, command: &[&str]) -> String {
     let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(directory)]).collect();
     let output = run(&arguments, b"");
-    assert_eq!(code(&output), 0, "{command:?}: {}{}", out(&output), err(&output));
-    out(&output)
+    assert_eq!(code(&output), 0, "{command:?}: {}{}", stdout_text(&output), stderr_text(&output));
+    stdout_text(&output)
 }
 
 #[test]
@@ -127,7 +131,7 @@ fn invalid_requests_are_rejected_with_a_message() {
     let run_failing = |command: &[&str]| {
         let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(data)]).collect();
         let output = run(&arguments, b"");
-        (code(&output), err(&output))
+        (code(&output), stderr_text(&output))
     };
     assert_eq!(run_failing(&["loan", "99"]).0, 1);
     assert_eq!(run_failing(&["account", "99"]).0, 1);

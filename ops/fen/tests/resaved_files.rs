@@ -2,7 +2,7 @@
 //! produce the same ledger as the original or be rejected with the cause. It must never produce a different
 //! amount or a payment to a different payee.
 
-use crate::fen::{code, err, out, run, text};
+use crate::fen::{code, run, stderr_text, stdout_text, text};
 use fen_accounting::rates::Rates;
 use fen_connection::Connection;
 use fen_credit::Model;
@@ -189,14 +189,14 @@ fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec
     let bank = PaymentFiles::new(ledger, directory.path().join("files"));
     // Use a different name for each content, because payment ids are derived from it.
     let name = format!("M-{}", file.len());
-    let check = bank.check(&path, rules, Some(&name)).map_err(|error| error.to_string())?;
+    let check = bank.dry_run(&path, rules, Some(&name)).map_err(|error| error.to_string())?;
     if let Some((position, id, error)) =
         check.inspection.checked.listed_errors.first().or(check.rejections.examples.first())
     {
         return Err(format!("item {position} '{id}': {error}"));
     }
     let entry = bank.submit(&path, rules, ("anna", Some(&name)), false).map_err(|error| error.to_string())?;
-    let finished = bank.resume(&entry).unwrap().unwrap();
+    let finished = bank.execute_due_items(&entry).unwrap().unwrap();
     assert_eq!(finished.progress.refused, 0);
     let accounts = [1, 1_001, 1_002, 1_003, 2, 2_001, 2_002].map(fen_book::AccountId::new);
     let found = <dyn Connection>::accounts(ledger, accounts.to_vec()).unwrap().into_iter().flatten();
@@ -261,11 +261,11 @@ fn resaved_rates_and_features_parse_identically() {
             &["model", "score", text(&model), "--features", text(&file), "--expected", "score", "--json"],
             b"",
         );
-        let scores: Vec<Value> = out(&scored)
+        let scores: Vec<Value> = stdout_text(&scored)
             .lines()
             .map(|line| serde_json::from_str::<Value>(line).unwrap()["score"].clone())
             .collect();
-        if code(&scored) == 0 { Ok(scores) } else { Err(out(&scored) + &err(&scored)) }
+        if code(&scored) == 0 { Ok(scores) } else { Err(stdout_text(&scored) + &stderr_text(&scored)) }
     });
 }
 
@@ -288,9 +288,9 @@ fn resaved_imports_give_the_same_ledger() {
         fs::write(&file, bytes).unwrap();
         let imported = run(&["import", text(&file), "--map", text(&map), "--json"], b"");
         if code(&imported) != 0 {
-            return Err(err(&imported));
+            return Err(stderr_text(&imported));
         }
-        Ok(serde_json::from_str::<Value>(&out(&imported)).unwrap()["digest"].clone())
+        Ok(serde_json::from_str::<Value>(&stdout_text(&imported)).unwrap()["digest"].clone())
     });
 }
 

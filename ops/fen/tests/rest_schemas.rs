@@ -14,12 +14,12 @@ use fen_book::operations::WriteOperation;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use validator::Description;
+use validator::ApiDescription;
 
 /// A client that knows only the API description, and validates everything that it sends and receives.
 struct Api<'a> {
     bank: &'a Bank,
-    description: Description,
+    description: ApiDescription,
     /// The operations that have returned 200.
     succeeded: RefCell<BTreeSet<String>>,
 }
@@ -302,7 +302,7 @@ async fn description_matches_what_the_node_accepts_and_returns() {
         bank.add_user(name, &[(role, Scope { up_to, ..Scope::default() })]).await;
     }
     let description = serde_json::from_str(&bank.rest("teller", "GET", "/v1/openapi.json", "").2).unwrap();
-    let api = Api { bank: &bank, description: Description(description), succeeded: RefCell::default() };
+    let api = Api { bank: &bank, description: ApiDescription(description), succeeded: RefCell::default() };
 
     // Until grants are enforced, any user may call anything.
     assert_readers_match(&api);

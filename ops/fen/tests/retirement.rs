@@ -31,7 +31,7 @@ fn execute(endpoint: &str, request: &Value) -> String {
     Nodes::exec(&["--endpoint", endpoint], &format!("{request}\n"))
 }
 
-fn views(endpoint: &str) -> String {
+fn look_up_sample_loans(endpoint: &str) -> String {
     execute(
         endpoint,
         &json!({"op": "lookup_loans", "ids": (0..LOANS).step_by(33).map(loan_id).collect::<Vec<_>>()}),
@@ -39,7 +39,7 @@ fn views(endpoint: &str) -> String {
 }
 
 async fn assert_intact(nodes: &Nodes, endpoint: &str, expected: &str) {
-    wait_until("the loans should be unchanged", async || views(endpoint) == expected).await;
+    wait_until("the loans should be unchanged", async || look_up_sample_loans(endpoint) == expected).await;
     wait_until("verification should pass", async || {
         nodes.run(&["verify", "--endpoint", endpoint]).status.success()
     })
@@ -49,7 +49,7 @@ async fn assert_intact(nodes: &Nodes, endpoint: &str, expected: &str) {
 /// Returns whether the checkpoint of a stopped node's first shard lists retired records.
 fn has_retired(nodes: &Nodes, node: u64) -> bool {
     let disk = Arc::new(RealDisk::shared(&nodes.directory().join(format!("node-{node}"))));
-    let store = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap().store().unwrap();
+    let store = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap().open_checkpoint_store().unwrap();
     store.hold().pages().any(|(page, _)| page.table == Table::Retirement.number())
 }
 
@@ -84,7 +84,7 @@ async fn retired_loans_survive_every_copy_of_a_shard() {
         let reply = execute(&primary, request);
         assert!(reply.contains("created"), "{reply}");
     }
-    let expected = views(&primary);
+    let expected = look_up_sample_loans(&primary);
     assert!(expected.contains(&loan_id(33)), "{expected}");
 
     // Each backup takes a checkpoint. Loans are retired after the first, and the second lists them.
@@ -121,8 +121,9 @@ async fn retired_loans_survive_every_copy_of_a_shard() {
         &json!({"op": "chargeback", "id": "9000", "loan_id": loan_id(33), "amount": "500"}),
     );
     assert!(late.contains("created"), "{late}");
-    let revived = views(&primary);
+    let revived = look_up_sample_loans(&primary);
     assert_ne!(revived, expected);
     assert_intact(&nodes, &primary, &revived).await;
-    wait_until("the standby should have the late event", async || views(&standby) == revived).await;
+    wait_until("the standby should have the late event", async || look_up_sample_loans(&standby) == revived)
+        .await;
 }

@@ -23,11 +23,11 @@ use fen_api::ClientError;
 use fen_book::payment_files::{BatchOrder, BatchStatus};
 use requests::{OperationRequest, Subject, request_for};
 
-const TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
+const PERMISSIONS_TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
 
 /// The observed outcome of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Observed {
+enum ObservedOutcome {
     /// It was executed, or the ledger returned a business rejection.
     Allowed,
     /// It awaits approval by a second user.
@@ -40,7 +40,7 @@ enum Observed {
 
 /// The outcome that the documentation specifies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Expected {
+enum ExpectedOutcome {
     Allowed,
     AwaitsApproval,
     Rejected,
@@ -50,14 +50,14 @@ enum Expected {
     Hidden,
 }
 
-impl Expected {
-    fn accepts(self, observed: Observed) -> bool {
+impl ExpectedOutcome {
+    fn accepts(self, observed: ObservedOutcome) -> bool {
         match self {
-            Self::Allowed => observed == Observed::Allowed,
-            Self::AwaitsApproval => observed == Observed::AwaitsApproval,
-            Self::Rejected => observed == Observed::Rejected,
-            Self::OutOfScope => matches!(observed, Observed::Rejected | Observed::NotFound),
-            Self::Hidden => matches!(observed, Observed::Allowed | Observed::NotFound),
+            Self::Allowed => observed == ObservedOutcome::Allowed,
+            Self::AwaitsApproval => observed == ObservedOutcome::AwaitsApproval,
+            Self::Rejected => observed == ObservedOutcome::Rejected,
+            Self::OutOfScope => matches!(observed, ObservedOutcome::Rejected | ObservedOutcome::NotFound),
+            Self::Hidden => matches!(observed, ObservedOutcome::Allowed | ObservedOutcome::NotFound),
         }
     }
 }
@@ -73,18 +73,18 @@ fn reports_missing(response: &str, kind: &str) -> bool {
         || response.match_indices(" does not exist").any(|(end, _)| ends_with_object(end))
 }
 
-fn classify(is_error: bool, response: &str) -> Observed {
+fn classify(is_error: bool, response: &str) -> ObservedOutcome {
     let has = |all: &[&str]| all.iter().any(|phrase| response.contains(phrase));
     if has(&["it waits as proposal", "/console/proposals#"]) {
-        Observed::AwaitsApproval
+        ObservedOutcome::AwaitsApproval
     } else if has(&["lacks the role", "does not reach", "not authenticated"]) {
-        Observed::Rejected
+        ObservedOutcome::Rejected
     } else if OBJECT_KINDS.iter().any(|kind| reports_missing(response, kind)) {
-        Observed::NotFound
+        ObservedOutcome::NotFound
     } else {
         let is_malformed = is_error && has(&["must be", "is missing", "unknown field", "an unknown op"]);
         assert!(!is_malformed, "the request itself is malformed: {response}");
-        Observed::Allowed
+        ObservedOutcome::Allowed
     }
 }
 
@@ -130,7 +130,7 @@ impl OperationRequest {
 }
 
 /// An observed outcome and the response text.
-type Reply = (Observed, String);
+type Reply = (ObservedOutcome, String);
 
 fn reply_of(result: Result<String, ClientError>) -> Reply {
     match result {
@@ -172,7 +172,8 @@ impl Bank {
         let client = &self.users[name].client;
         let rest = |method: &str, path: &str, body: &str| {
             let (status, _, text) = self.rest(name, method, path, body);
-            let observed = if status == 404 { Observed::NotFound } else { classify(status == 400, &text) };
+            let observed =
+                if status == 404 { ObservedOutcome::NotFound } else { classify(status == 400, &text) };
             (observed, text)
         };
         if !request.supports(interface) {
@@ -218,7 +219,7 @@ impl Bank {
 
 /// Returns an operation's cells in the table, and the effect of a scope on it.
 fn cells(operation: Operation) -> (Vec<&'static str>, &'static str) {
-    let line = TABLE.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+    let line = PERMISSIONS_TABLE.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let mut line = line.filter(|line| line.first() == Some(&operation.name()));
     let line = line.next().unwrap_or_else(|| panic!("{} has no line in the table", operation.name()));
     (line[1..=Role::ALL.len()].to_vec(), line[Role::ALL.len() + 1])
@@ -308,51 +309,53 @@ const AMOUNT_LIMITED: [Operation; 16] = [
 
 /// Returns the documented outcome of a request: some role must grant the operation, cover its scope and allow
 /// its amount.
-fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject) -> Expected {
+fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject) -> ExpectedOutcome {
     let (cells, scope) = cells(operation);
     let granting: Vec<HeldRole> = roles.iter().copied().filter(|held| held.may(operation)).collect();
     if granting.is_empty() {
         // An operator who runs day-end may see which files remain, but not their contents.
         let runs_day_end =
             operation == Operation::ReadFiles && roles.iter().any(|held| held.role == Role::Operator);
-        return if runs_day_end { Expected::Allowed } else { Expected::Rejected };
+        return if runs_day_end { ExpectedOutcome::Allowed } else { ExpectedOutcome::Rejected };
     }
     let covering: Vec<HeldRole> =
         granting.into_iter().filter(|held| scope == "-" || held.covers(operation, subject)).collect();
     if covering.is_empty() {
-        return if scope == "h" { Expected::Hidden } else { Expected::OutOfScope };
+        return if scope == "h" { ExpectedOutcome::Hidden } else { ExpectedOutcome::OutOfScope };
     }
     if cells.contains(&"2") {
-        return Expected::AwaitsApproval;
+        return ExpectedOutcome::AwaitsApproval;
     }
     let amount = if operation == Operation::ReleaseFile { calls::FILE_SUM } else { subject.amount.into() };
     let amount = if AMOUNT_LIMITED.contains(&operation) { amount } else { 0 };
     // A reschedule counts with the amount owed, and the test loans owe more than any limit.
     let amount = if operation == Operation::Reschedule { u128::MAX } else { amount };
     if covering.iter().any(|held| held.up_to.is_none_or(|up_to| amount <= up_to)) {
-        Expected::Allowed
+        ExpectedOutcome::Allowed
     } else if operation == Operation::ReleaseFile {
         // The approver is already the second user.
-        Expected::Rejected
+        ExpectedOutcome::Rejected
     } else {
-        Expected::AwaitsApproval
+        ExpectedOutcome::AwaitsApproval
     }
 }
 
 /// Adjusts the expected outcome for an interface. Interactive interfaces first look up the named object, and
 /// a search page returns only what the user may see.
 fn adjust_for_interface(
-    expected: Expected,
+    expected: ExpectedOutcome,
     operation: Operation,
     subject: Subject,
     interface: Interface,
-) -> Expected {
+) -> ExpectedOutcome {
     let is_search_page = || request_for(operation, subject).console.is_some_and(|page| page.is_search_page);
     match (expected, interface) {
-        (Expected::OutOfScope, Interface::Console) if is_search_page() => Expected::Hidden,
-        (Expected::Rejected, Interface::Console | Interface::CommandLine) => Expected::OutOfScope,
+        (ExpectedOutcome::OutOfScope, Interface::Console) if is_search_page() => ExpectedOutcome::Hidden,
+        (ExpectedOutcome::Rejected, Interface::Console | Interface::CommandLine) => {
+            ExpectedOutcome::OutOfScope
+        }
         // Only one shard is queried, and the payment may be on another.
-        (Expected::Allowed, _) if operation == Operation::Prove => Expected::Hidden,
+        (ExpectedOutcome::Allowed, _) if operation == Operation::Prove => ExpectedOutcome::Hidden,
         (expected, _) => expected,
     }
 }

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run};
+use fen::{code, run, stderr_text, stdout_text};
 use serde_json::{Value, json};
 
 const TERMS: &str = r#"{"principal": "1200.00", "currency": "CNY", "annual_rate": "12", "periods": 3,
@@ -15,8 +15,8 @@ const TERMS: &str = r#"{"principal": "1200.00", "currency": "CNY", "annual_rate"
 #[test]
 fn schedule_is_one_json_object_with_string_amounts() {
     let output = run(&["schedule"], TERMS.as_bytes());
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let schedule: Value = serde_json::from_str(&out(&output)).unwrap();
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let schedule: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
     assert_eq!(
         schedule,
         json!({
@@ -39,7 +39,7 @@ fn schedule_is_one_json_object_with_string_amounts() {
 fn schedule_can_be_printed_as_a_table() {
     let output = run(&["schedule", "--table"], TERMS.as_bytes());
     assert_eq!(
-        out(&output).lines().nth(1),
+        stdout_text(&output).lines().nth(1),
         Some("  1  2026-02-28     400.00     12.00  0.00  412.00       800.00")
     );
     assert_eq!(code(&run(&["schedule", "--table", "--json"], TERMS.as_bytes())), 2);
@@ -56,9 +56,9 @@ fn invalid_terms_report_the_field_and_a_hint() {
     ] {
         let output = run(&["schedule"], TERMS.replace(from, to).as_bytes());
         assert_eq!(code(&output), 1, "{to}");
-        assert_eq!(out(&output), "", "{to}");
-        assert!(err(&output).starts_with(&format!("fen: {field}: ")), "{}", err(&output));
-        assert!(err(&output).contains("help: "), "{}", err(&output));
+        assert_eq!(stdout_text(&output), "", "{to}");
+        assert!(stderr_text(&output).starts_with(&format!("fen: {field}: ")), "{}", stderr_text(&output));
+        assert!(stderr_text(&output).contains("help: "), "{}", stderr_text(&output));
     }
     assert_eq!(code(&run(&["schedule"], b"\xff")), 1);
     assert_eq!(code(&run(&["schedule"], b"")), 1);

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{Session, code, err, out, run, text};
+use fen::{Session, code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -28,7 +28,7 @@ fn run_search(data: &Path, arguments: &[&str]) -> (i32, String, String) {
     all.extend(arguments);
     all.extend(["--data", text(data)]);
     let output = run(&all, b"");
-    (code(&output), out(&output), err(&output))
+    (code(&output), stdout_text(&output), stderr_text(&output))
 }
 
 /// Returns the matching ids and the cursor of the next page.

@@ -4,7 +4,7 @@
 
 use crate::fen;
 
-use fen::{Session, code, err, out, run, text};
+use fen::{Session, code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -42,7 +42,7 @@ fn statement(data: &Path, extra: &[&str]) -> (i32, String, String) {
     let mut arguments = vec!["statement", "--data", text(data)];
     arguments.extend(extra);
     let output = run(&arguments, b"");
-    (code(&output), out(&output), err(&output))
+    (code(&output), stdout_text(&output), stderr_text(&output))
 }
 
 const FULL_STATEMENT: &str = "account 2, CNY

@@ -5,7 +5,7 @@
 
 use crate::fen;
 
-use fen::{code, err, out, run, text};
+use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -35,7 +35,7 @@ impl Fixture {
         let data = self.data();
         let arguments: Vec<&str> = command.split(' ').chain(["--data", text(&data)]).collect();
         let output = run(&arguments, b"");
-        (code(&output), out(&output) + &err(&output))
+        (code(&output), stdout_text(&output) + &stderr_text(&output))
     }
 
     fn run_ok(&self, command: &str) -> String {
@@ -57,7 +57,7 @@ impl Fixture {
 }
 
 /// Runs the command suggested on an output line in a shell.
-fn paste(printed: &str, step: &str) -> String {
+fn run_suggested_command(printed: &str, step: &str) -> String {
     let line = printed
         .lines()
         .find(|line| line.trim_start().starts_with(step))
@@ -78,9 +78,12 @@ fn payment_is_reversed_by_the_printed_command() {
     let printed = fixture.run_ok("pay 1001 1002 250.00");
     assert!(printed.starts_with("Paid 250.00 CNY from 1001 to 1002.\n"), "{printed}");
     assert_eq!((fixture.balance(1001), fixture.balance(1002)), ("75000".into(), "25000".into()));
-    let reversed = paste(&printed, "to reverse it");
+    let reversed = run_suggested_command(&printed, "to reverse it");
     assert!(reversed.starts_with("Paid 250.00 CNY back from 1002 to 1001."), "{reversed}");
-    assert!(paste(&printed, "to reverse it").contains("already done"), "the payment is reversed only once");
+    assert!(
+        run_suggested_command(&printed, "to reverse it").contains("already done"),
+        "the payment is reversed only once"
+    );
     assert_eq!(fixture.balance(1001), "100000");
 
     let paid = fixture.run_json("pay 1001 1002 1.5 --id 77");
@@ -102,7 +105,7 @@ fn closed_stdout_is_not_an_error() {
             .stdout(writer)
             .output()
             .unwrap();
-        assert_eq!((code(&program), err(&program)), (0, String::new()), "{command}");
+        assert_eq!((code(&program), stderr_text(&program)), (0, String::new()), "{command}");
     }
 }
 
@@ -122,10 +125,10 @@ fn reservation_is_partly_posted_or_released() {
     assert_eq!(fixture.balance(1001), "88000");
     let (exit, rejected) = fixture.try_run(&format!("void {reservation}"));
     assert!(exit == 1, "a posted reservation cannot be voided: {rejected}");
-    paste(&posted, "to reverse it");
+    run_suggested_command(&posted, "to reverse it");
     assert_eq!(fixture.balance(1001), "100000");
 
-    let released = paste(&fixture.run_ok("reserve 1001 1002 400.00"), "to release it");
+    let released = run_suggested_command(&fixture.run_ok("reserve 1001 1002 400.00"), "to release it");
     assert_eq!(released, "Released 400.00 CNY of 1001.\n");
     fixture.run_ok("pay 1001 1002 1000.00");
 }
@@ -165,7 +168,7 @@ fn disburse_loan(fixture: &Fixture) {
             .starts_with("Disbursed 30,000.00 CNY to 1001: loan 5, 12 % a year; annualised cost 11.60 %.\n"),
         "{printed}"
     );
-    assert!(paste(&printed, "to view it").starts_with("loan 5 of product 102"));
+    assert!(run_suggested_command(&printed, "to view it").starts_with("loan 5 of product 102"));
     fixture.run_ok("day-end run --through 2026-10-12");
 }
 
@@ -213,7 +216,7 @@ fn repayment_and_write_off_can_be_reversed() {
         printed.contains("Repaid 2,642.44 CNY of loan 5: principal 2,389.11, interest 253.33."),
         "{printed}"
     );
-    paste(&printed, "to reverse it");
+    run_suggested_command(&printed, "to reverse it");
     assert_eq!(fixture.run_json("loan 5")["balances"]["principal"], "2763454");
 
     let printed = fixture.run_ok("loan write-off 5");
@@ -227,23 +230,25 @@ fn repayment_and_write_off_can_be_reversed() {
     }
     let loan = fixture.run_json("loan 5");
     assert_eq!((&loan["state"], &loan["given_up"]["principal"]), (&json!("written_off"), &json!("2763454")));
-    paste(&printed, "to reverse it");
+    run_suggested_command(&printed, "to reverse it");
     assert_eq!(fixture.run_json("loan 5")["state"], "active");
     let written_off = fixture.run_ok("loan write-off 5");
     let recovered = fixture.run_ok("loan recover 5 100.00");
     assert!(recovered.starts_with("Recovered 100.00 CNY on loan 5."), "{recovered}");
-    paste(&recovered, "to reverse it");
-    paste(&written_off, "to reverse it");
+    run_suggested_command(&recovered, "to reverse it");
+    run_suggested_command(&written_off, "to reverse it");
 
     // A borrower who pays more than is owed today pays no future interest, and the excess is refunded.
     let settled = fixture.run_ok("loan repay 5 27740.00");
     assert!(settled.contains("principal 27,634.54, interest 98.06, overpayment 7.40."), "{settled}");
-    paste(&settled, "to reverse it");
+    run_suggested_command(&settled, "to reverse it");
     let all = fixture.run_ok("loan repay 5 all");
     assert!(all.contains("payoff amount today: 0.00"), "{all}");
     let more = fixture.run_ok("loan repay 5 7.50");
     assert!(more.contains("7.50 CNY is owed to the customer"), "{more}");
-    assert!(paste(&more, "7.50 CNY is owed").starts_with("Refunded 7.50 CNY of loan 5 to 1001."));
+    assert!(
+        run_suggested_command(&more, "7.50 CNY is owed").starts_with("Refunded 7.50 CNY of loan 5 to 1001.")
+    );
 }
 
 #[test]
@@ -264,9 +269,9 @@ fn loan_modifications_can_be_reversed() {
         let printed = fixture.run_ok(command);
         assert!(printed.starts_with(expected), "{command}: {printed}");
         assert_ne!(fixture.run_json("loan 5"), with_fee, "{command}");
-        paste(&printed, "to reverse it");
+        run_suggested_command(&printed, "to reverse it");
     }
-    paste(&charged, "to reverse it");
+    run_suggested_command(&charged, "to reverse it");
     assert_eq!(fixture.run_json("loan 5")["balances"], before);
     assert!(
         fixture
@@ -331,12 +336,27 @@ fn customers_are_imported_found_changed_and_erased() {
         .unwrap();
     let data = fixture.data();
     let imported = run(&["customer", "import", text(&file), "--data", text(&data)], b"");
-    assert_eq!((code(&imported), out(&imported).as_str()), (1, "Imported 2 customers, rejected 1 rows.\n"));
-    assert!(err(&imported).contains("line 4: 'x' is not a valid customer number"), "{}", err(&imported));
+    assert_eq!(
+        (code(&imported), stdout_text(&imported).as_str()),
+        (1, "Imported 2 customers, rejected 1 rows.\n")
+    );
+    assert!(
+        stderr_text(&imported).contains("line 4: 'x' is not a valid customer number"),
+        "{}",
+        stderr_text(&imported)
+    );
     std::fs::write(&file, "id,name,notes\n1001,,kept\n1004,,nameless\n1005,Bo,\n").unwrap();
     let imported = run(&["customer", "import", text(&file), "--data", text(&data)], b"");
-    assert!(out(&imported).starts_with("Imported 2 customers, rejected 1 row"), "{}", out(&imported));
-    assert!(err(&imported).contains("line 3: customer 1004 is new and has no name"), "{}", err(&imported));
+    assert!(
+        stdout_text(&imported).starts_with("Imported 2 customers, rejected 1 row"),
+        "{}",
+        stdout_text(&imported)
+    );
+    assert!(
+        stderr_text(&imported).contains("line 3: customer 1004 is new and has no name"),
+        "{}",
+        stderr_text(&imported)
+    );
     let found = fixture.run_json("customer find wei");
     assert_eq!(found["customers"][0]["customer"], "1001");
     let printed = fixture.run_ok("customer 1001 --email wang@example.com");

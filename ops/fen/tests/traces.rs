@@ -27,9 +27,9 @@ mod exported {
     use std::sync::{Arc, Mutex};
 
     /// The trace id that a caller's own tracing would send.
-    const TRACE: [u8; 16] =
+    const TRACE_ID: [u8; 16] =
         [0x4b, 0xf9, 0x2f, 0x35, 0x77, 0xb3, 0x4d, 0xa6, 0xa3, 0xce, 0x92, 0x9d, 0x0e, 0x0e, 0x47, 0x36];
-    const PARENT: [u8; 8] = [0x00, 0xf0, 0x67, 0xaa, 0x0b, 0xa9, 0x02, 0xb7];
+    const PARENT_SPAN_ID: [u8; 8] = [0x00, 0xf0, 0x67, 0xaa, 0x0b, 0xa9, 0x02, 0xb7];
 
     fn contains_bytes(spans: &[u8], bytes: &[u8]) -> bool {
         spans.windows(bytes.len()).any(|window| window == bytes)
@@ -55,7 +55,7 @@ mod exported {
         nodes.start_with(1, &["--traces", &collector], &[("OTEL_BSP_SCHEDULE_DELAY", "50")]);
         nodes.run_ok(&["cluster", "init", "node-1.toml"]);
         let endpoint = nodes.endpoints(&[1]).remove(0);
-        let (trace, parent) = (u128::from_be_bytes(TRACE), u64::from_be_bytes(PARENT));
+        let (trace, parent) = (u128::from_be_bytes(TRACE_ID), u64::from_be_bytes(PARENT_SPAN_ID));
         let headers = format!("traceparent: 00-{trace:032x}-{parent:016x}-01\r\n");
         wait_until("the node responds", async || {
             request(&endpoint, "GET", "/v1/accounts/7", &headers, "").0 == 404
@@ -63,7 +63,7 @@ mod exported {
         .await;
         wait_until("the collector has both spans", async || {
             let spans = received.lock().unwrap();
-            [&TRACE[..], &PARENT, b"/v1/accounts/{id}", b"shard 1", b"answered"]
+            [&TRACE_ID[..], &PARENT_SPAN_ID, b"/v1/accounts/{id}", b"shard 1", b"answered"]
                 .iter()
                 .all(|part| contains_bytes(&spans, part))
         })

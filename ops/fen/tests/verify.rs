@@ -5,7 +5,7 @@
 
 use crate::fen;
 
-use fen::{Session, code, err, out, run, text};
+use fen::{Session, code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,8 +30,8 @@ fn create_ledger(data: &Path, count: u32) {
 
 fn verify(data: &Path) -> (i32, Value, String) {
     let output = run(&["verify", "--json", "--data", text(data)], b"");
-    let report = serde_json::from_str(&out(&output)).unwrap_or(Value::Null);
-    (code(&output), report, err(&output))
+    let report = serde_json::from_str(&stdout_text(&output)).unwrap_or(Value::Null);
+    (code(&output), report, stderr_text(&output))
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn valid_ledger_verifies_with_a_stable_digest() {
     assert_eq!(report["ledgers"][0]["credits_posted"], json!("250"));
     assert_eq!(verify(directory.path()).1["digest"], report["digest"]);
     let output = run(&["verify", "--data", text(directory.path())], b"");
-    assert!(out(&output).contains("Verification passed"), "{}", out(&output));
+    assert!(stdout_text(&output).contains("Verification passed"), "{}", stdout_text(&output));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn non_ledger_directory_is_not_initialised() {
     let line = br#"{"op":"lookup_accounts","ids":[1]}"#;
     let output = run(&["exec", "--data", text(directory.path())], line);
     assert_eq!(code(&output), 3);
-    assert!(err(&output).contains("is a node's data directory"), "{}", err(&output));
+    assert!(stderr_text(&output).contains("is a node's data directory"), "{}", stderr_text(&output));
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
     assert_eq!(code(&run(&["verify"], b"")), 2);
 }
@@ -114,8 +114,8 @@ fn largest_file(directory: &Path) -> PathBuf {
 fn demo_loses_no_transfers_and_cleans_up() {
     let directory = tempfile::tempdir().unwrap();
     let output = fen::fen(&["demo", "--json"]).env("TMPDIR", directory.path()).output().unwrap();
-    assert_eq!(code(&output), 0, "{}", err(&output));
-    let tour: Value = serde_json::from_str(&out(&output)).unwrap();
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    let tour: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
     assert_eq!((&tour["lost"], &tour["doubled"], &tour["verified"]), (&json!(0), &json!(0), &json!(true)));
     assert_eq!(tour["acknowledged"], json!(20_000));
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 0);

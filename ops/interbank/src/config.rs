@@ -199,13 +199,16 @@ impl InterbankConfig {
             }
         }
         let amount = |key: &str, text: &Option<String>| {
-            let minor = text.as_deref().map(|text| values::decimal(text, currency.decimals())).transpose();
+            let minor = text
+                .as_deref()
+                .map(|text| values::parse_scaled_decimal(text, currency.decimals()))
+                .transpose();
             minor.map_err(|cause| InterbankError::invalid(key, cause))
         };
         let account = |key: &str, setting: &AccountSetting| {
             let id = match setting {
                 AccountSetting::Number(number) => Some(u128::from(*number)),
-                AccountSetting::Text(text) => values::id(text).or_else(|| values::lenient_iban(text)),
+                AccountSetting::Text(text) => values::parse_id(text).or_else(|| values::lenient_iban(text)),
             };
             id.map(AccountId::new)
                 .ok_or_else(|| InterbankError::invalid(key, "expected an account id or IBAN"))
@@ -248,7 +251,7 @@ impl PaymentRules {
                 let digits = code.and_then(|code| number.get(4..)?.strip_prefix(code));
                 digits.and_then(|digits| digits.parse().ok()).unwrap_or(derived)
             }
-            Err(_) => values::id(number)?,
+            Err(_) => values::parse_id(number)?,
         };
         Some(AccountId::new(id)).filter(|id| ![self.accounts.settlement, self.accounts.in_doubt].contains(id))
     }

@@ -9,10 +9,10 @@ use crate::error::InterbankError;
 use crate::ids;
 use crate::payment::PaymentParty;
 use fen_book::batches::Acceptance;
-use fen_payments::iso::xml::{Token, Xml};
-use fen_payments::item::Format;
+use fen_payments::iso::xml::{Token, XmlReader};
+use fen_payments::item::PaymentFileFormat;
 use fen_payments::reason::FileError;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use jiff::civil::Date;
 
 /// The orders of a file.
@@ -29,10 +29,13 @@ fn file_error(error: &FileError) -> InterbankError {
 
 /// Reads a file. It is rejected as a whole if it is malformed, or if any of its items is for a day after `today`.
 pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankError> {
-    let rules = Rules::default();
+    let rules = PaymentFileRules::default();
     let mut source = fen_payments::open::open(bytes, &rules).map_err(|error| file_error(&error))?;
-    let file = fen_payments::check::check(&mut *source, &mut |_| ()).map_err(|error| file_error(&error))?;
-    if !matches!(file.format, Format::CreditTransfer(_)) || file.head.acceptance != Acceptance::Items {
+    let file =
+        fen_payments::check::validate_file(&mut *source, &mut |_| ()).map_err(|error| file_error(&error))?;
+    if !matches!(file.format, PaymentFileFormat::CreditTransfer(_))
+        || file.head.acceptance != Acceptance::Items
+    {
         return Err(InterbankError::invalid("file", "expected a pain.001 file whose items are independent"));
     }
     let id =
@@ -52,7 +55,7 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<OrderFile, InterbankErro
 
 /// Returns the items, and the latest requested execution date.
 fn read_items(bytes: &[u8]) -> Result<(Vec<OrderRequest>, String), FileError> {
-    let mut xml = Xml::new(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
+    let mut xml = XmlReader::new(bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes));
     let (mut path, mut orders, mut last_day) = (String::new(), Vec::new(), String::new());
     let (mut debtor, mut order) = (PaymentParty::default(), OrderRequest::default());
     loop {

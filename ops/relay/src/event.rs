@@ -7,7 +7,7 @@
 use crate::config::{EventFilter, Threshold};
 use fen_api::wire;
 use fen_json::reply::JsonResponse as _;
-use fen_json::{parse_id, report, write_text};
+use fen_json::{parse_id, report, write_json_string};
 use fen_ledger::lookup::customer_of;
 use fen_ledger::{Account, AccountId, Change, Transfer, TransferFlags};
 use std::borrow::Cow;
@@ -137,9 +137,9 @@ impl EventWriter {
     fn source_of(&self, shard: u32) -> String {
         let mut text = String::new();
         if self.is_per_shard {
-            write_text(&mut text, &format!("{}/shards/{shard}", self.source.trim_end_matches('/')));
+            write_json_string(&mut text, &format!("{}/shards/{shard}", self.source.trim_end_matches('/')));
         } else {
-            write_text(&mut text, &self.source);
+            write_json_string(&mut text, &self.source);
         }
         text
     }
@@ -233,7 +233,7 @@ impl EventWriter {
             "{{\"first_record\":{},\"last_record\":{},\"reason\":",
             gap_event.first_record, gap_event.last_record
         );
-        write_text(&mut data, &gap_event.reason);
+        write_json_string(&mut data, &gap_event.reason);
         data.push('}');
         let parts = EventParts {
             kind: "fen.history.gap".into(),

@@ -25,7 +25,7 @@ const ENTRY_BYTES: usize = 8;
 pub(super) type IndexEntry = (u32, u32);
 
 /// Returns the path of a log file's index.
-pub(super) fn path_of(log_path: &Path) -> PathBuf {
+pub(super) fn index_path(log_path: &Path) -> PathBuf {
     log_path.with_extension("idx")
 }
 
@@ -41,7 +41,7 @@ pub(super) fn key(text: &str) -> u32 {
 /// Extracts the subjects from a text: numbers, message ids, serials and principals. Amounts are excluded
 /// because they contain a point or commas. An account id also yields its customer, and `person/li` also
 /// yields `li`.
-pub fn subjects(about: &str) -> Vec<String> {
+pub fn extract_subjects(about: &str) -> Vec<String> {
     let is_edge = |character: char| ",;:()'\"".contains(character);
     let words = about.split_whitespace().map(|word| word.trim_matches(is_edge));
     let is_name = |word: &&str| {
@@ -62,14 +62,14 @@ pub fn subjects(about: &str) -> Vec<String> {
 
 /// Returns the subject of a query: the last subject in it, or else its last word.
 pub fn query_subject(query: &str) -> Option<String> {
-    subjects(query).pop().or_else(|| query.split_whitespace().next_back().map(str::to_owned))
+    extract_subjects(query).pop().or_else(|| query.split_whitespace().next_back().map(str::to_owned))
 }
 
 /// Returns all keys under which a line is indexed.
 pub(super) fn keys(entry: &AuditEntry) -> impl Iterator<Item = u32> {
     let names =
         [&entry.who, &entry.released_by].into_iter().filter(|name| !name.is_empty()).map(|name| key(name));
-    names.chain(subjects(&entry.about).into_iter().map(|subject| key(&subject)))
+    names.chain(extract_subjects(&entry.about).into_iter().map(|subject| key(&subject)))
 }
 
 /// Builds the index entries by reading a log file.
@@ -95,7 +95,7 @@ pub(super) fn build_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
 pub(super) fn write(log_path: &Path, mut line_entries: Vec<IndexEntry>) -> io::Result<()> {
     line_entries.sort_unstable();
     line_entries.dedup();
-    let path = path_of(log_path);
+    let path = index_path(log_path);
     let temp_path = path.with_extension("idx-draft");
     let mut out = BufWriter::new(File::create(&temp_path)?);
     out.write_all(MAGIC)?;
@@ -116,8 +116,8 @@ fn read_u32(bytes: &[u8]) -> u32 {
 }
 
 /// Returns the offsets of a key's lines in ascending order, or `None` if the file has no index yet.
-pub(super) fn find(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u32>>> {
-    let index = match File::open(path_of(log_path)) {
+pub(super) fn find_line_offsets(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u32>>> {
+    let index = match File::open(index_path(log_path)) {
         Ok(index) => index,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),

@@ -11,7 +11,7 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use fen_access::Operation;
 use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
-use fen_access::request::{AccessReply, ProposalEffect, ProposalView, Request};
+use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use fen_api::Client;
 use maud::{Markup, html};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -19,7 +19,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// The number of audit trail lines per page.
 const LINES_MAX: usize = 200;
 
-async fn send_request(client: &Client, request: &Request) -> Result<AccessReply, Error> {
+async fn send_request(client: &Client, request: &AccessControlRequest) -> Result<AccessReply, Error> {
     let malformed = |error: serde_json::Error| Error::unreachable(error.to_string());
     let reply = client.access(&serde_json::to_string(request).map_err(malformed)?).await?;
     serde_json::from_str(&reply).map_err(malformed)
@@ -44,7 +44,9 @@ fn now_ms() -> u64 {
 pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &str) -> Option<Response> {
     let id = rejected.proposal().filter(|_| !reason.is_empty())?;
     // If this fails, the proposal still exists, and its page prompts for the reason.
-    send_request(cluster(session)?, &Request::Reason { id, reason: reason.to_owned() }).await.ok()?;
+    send_request(cluster(session)?, &AccessControlRequest::Reason { id, reason: reason.to_owned() })
+        .await
+        .ok()?;
     let messages = session.messages();
     let flash = format!("{} {} {id}", messages.errors.awaiting_approval, messages.errors.proposal);
     Some(redirect_with_flash(session, &format!("/console/proposals#{id}"), &flash))
@@ -56,7 +58,8 @@ pub(super) async fn proposals(session: Session) -> PageResult {
         return Ok(layout::page(&session, messages.proposals, &html! { p { (messages.no_approvals) } })
             .into_response());
     };
-    let AccessReply::Proposals(mut all) = send_request(client, &Request::Proposals).await? else {
+    let AccessReply::Proposals(mut all) = send_request(client, &AccessControlRequest::Proposals).await?
+    else {
         return Err(unexpected_reply(messages));
     };
     all.reverse();
@@ -153,9 +156,9 @@ pub(super) async fn decide(Path((id, verb)): Path<(u64, String)>, form: PostedFo
     let (session, messages) = (&form.session, &form.session.messages().staff);
     let client = cluster(session).ok_or_else(Error::no_page)?;
     let request = match verb.as_str() {
-        "release" => Request::Release { id, hash: form.text("hash").to_owned() },
-        "withdraw" => Request::Withdraw { id },
-        "reason" => Request::Reason { id, reason: form.text("reason").to_owned() },
+        "release" => AccessControlRequest::Release { id, hash: form.text("hash").to_owned() },
+        "withdraw" => AccessControlRequest::Withdraw { id },
+        "reason" => AccessControlRequest::Reason { id, reason: form.text("reason").to_owned() },
         _ => return Err(Error::no_page()),
     };
     let AccessReply::Done { text } = send_request(client, &request).await? else {
@@ -184,7 +187,7 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
     let limit = LINES_MAX + 1;
     let (op, from, to) = (text("op"), text("from"), text("to"));
     let query = AuditQuery { who, op, from, to, about, limit, ..AuditQuery::default() };
-    let request = Request::AuditOfAll(query);
+    let request = AccessControlRequest::AuditOfAll(query);
     let AccessReply::AuditOfAll { mut lines, silent: unresponsive } = send_request(client, &request).await?
     else {
         return Err(unexpected_reply(messages));

@@ -23,7 +23,7 @@ use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, Stat
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
-use fen_workflows::formatting::{balance, id};
+use fen_workflows::formatting::{format_balance, format_id};
 use maud::{Markup, html};
 use std::time::{Duration, Instant};
 
@@ -165,7 +165,7 @@ pub(super) async fn page(
         standing::active_instructions(&session, account)
     );
     let entries = entries?;
-    let holder = customer::of(account.get());
+    let holder = customer::customer_number(account.get());
     if holder != u64::MAX {
         session.recent_customers.record(&session.principal, holder);
     }
@@ -186,7 +186,7 @@ pub(super) async fn page(
             }
         }
         @if session.cluster.is_some() && session.may(Permission::ReadAccess) {
-            p { (show::link(&format!("/console/audit?about={}", id(account.get())), strings.audit_history)) }
+            p { (show::link(&format!("/console/audit?about={}", format_id(account.get())), strings.audit_history)) }
         }
         (layout::content(&html! {
             @if session.may(Permission::Pay) { (pay_forms(&session, &view.position, &cash)) }
@@ -211,10 +211,10 @@ fn head(strings: &Staff, position: &Position, agreed: &AccountAgreements) -> Mar
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |minor: u128| html! { (unsigned_money(ledger, minor)) };
-    let customer = customer::of(account.id.get());
+    let customer = customer::customer_number(account.id.get());
     let has = |flag| account.flags.contains(flag);
     let mut metrics = vec![
-        (strings.balance, html! { (balance(account)) " " small { (currency(ledger)) } }),
+        (strings.balance, html! { (format_balance(account)) " " small { (currency(ledger)) } }),
         (strings.reserved, money(account.debits_pending.get())),
     ];
     if has(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
@@ -287,7 +287,7 @@ fn by_day(
 
 fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) -> Markup {
     let strings = &session.messages().staff;
-    let (account, ledger) = (id(position.account.id.get()), position.account.ledger.get());
+    let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
     html! {
         details name="act" {
@@ -343,7 +343,7 @@ fn reservations(session: &Session, view: &AccountView) -> Markup {
             side(|transfer| transfer.credit_account_id).unwrap_or_default(),
             html! { (unsigned_money(view.position.account.ledger.get(), pending.amount.get())) },
             html! { (until) },
-            super::payment_forms::reservation_forms(session, &id(pending.id.get())),
+            super::payment_forms::reservation_forms(session, &format_id(pending.id.get())),
         ]
     });
     html! { h2 { (strings.reservations) } (list(&columns, &rows.collect::<Vec<_>>())) }

@@ -18,12 +18,14 @@ use fen_book::purpose::rule::SpendingRule;
 use fen_book::{Account, AccountId, Amount, Code};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::agreement_reply::DepositProductResponse;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
-use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
+use fen_workflows::agreement::{
+    self, DepositResponse, HoldResponse, SpendingRestrictions, SpendingRuleResponse,
+};
 use fen_workflows::files;
-use fen_workflows::formatting::{balance, format_input, id, parse_id};
+use fen_workflows::formatting::{format_balance, format_id, format_input, parse_id};
 use fen_workflows::order::{self, CommandOutcome, short_number};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -187,11 +189,12 @@ fn action(account: &str, kind: AgreementForm) -> String {
 /// Renders the fields of a spending rule, prefilled with its current values.
 fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
     let rule = context.agreed.purpose.rule.as_ref();
-    let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::Minor<u128>>| {
+    let sum = |getter: fn(&SpendingRuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
         minor.map_or_else(String::new, |minor| format_input(context.ledger, minor))
     };
-    let text = |getter: fn(&RuleResponse) -> Option<String>| rule.and_then(getter).unwrap_or_default();
+    let text =
+        |getter: fn(&SpendingRuleResponse) -> Option<String>| rule.and_then(getter).unwrap_or_default();
     let amount = FieldKind::Amount(context.ledger);
     html! {
         p.quiet { (strings.rule_help) }
@@ -208,7 +211,7 @@ fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'
     }
 }
 
-fn codes(rule: &RuleResponse) -> String {
+fn codes(rule: &SpendingRuleResponse) -> String {
     rule.payee_codes.iter().map(u16::to_string).collect::<Vec<_>>().join(", ")
 }
 
@@ -223,7 +226,7 @@ pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Markup 
 }
 
 fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Markup {
-    let sum = |minor: fen_workflows::loan::Minor| html! { (money(ledger, minor.0)) };
+    let sum = |minor: fen_workflows::loan::MinorUnits| html! { (money(ledger, minor.0)) };
     let mut metrics = vec![
         (strings.interest_bearing_balance, sum(deposit.earning)),
         (strings.accrued_interest, sum(deposit.accrued)),
@@ -249,8 +252,8 @@ fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Ma
     }
 }
 
-fn render_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Markup {
-    let maximum = |name: &'static str, minor: Option<fen_workflows::loan::Minor<u128>>| {
+fn render_rule(strings: &Staff, ledger: u32, rule: &SpendingRuleResponse) -> Markup {
+    let maximum = |name: &'static str, minor: Option<fen_workflows::loan::MinorUnits<u128>>| {
         minor.map(|minor| (name, html! { (unsigned_money(ledger, minor.0)) }))
     };
     let spent =
@@ -373,7 +376,7 @@ impl AgreementRequest {
             AgreementForm::CloseDeposit => AgreementAction::CloseDeposit,
             AgreementForm::EndRule => AgreementAction::EndRule,
             AgreementForm::Limit => {
-                let limit = fen_workflows::formatting::grouped_amount(self.text("limit"), ledger);
+                let limit = fen_workflows::formatting::parse_grouped_amount(self.text("limit"), ledger);
                 let error = || {
                     forms::amount(self.text("limit"), "limit", ledger)
                         .err()
@@ -397,7 +400,7 @@ impl AgreementRequest {
         if on.is_none() && self.kind == AgreementForm::OpenDeposit {
             on = initial_date(connection)?;
         }
-        Ok(order::agree(connection, self.account, on, action)?)
+        Ok(order::change_agreement(connection, self.account, on, action)?)
     }
 
     fn rule(&self, ledger: u32) -> Result<SpendingRule, FormError> {
@@ -424,8 +427,8 @@ impl AgreementRequest {
     fn send(&self, connection: &dyn Connection) -> Result<CommandOutcome, ActionError> {
         let strings = &MessageCatalog::current().staff;
         let found = connection.account(AccountId::new(self.account))?;
-        let found =
-            found.ok_or_else(|| FormError::of("", fill!(strings.no_account, account = id(self.account))))?;
+        let found = found
+            .ok_or_else(|| FormError::of("", fill!(strings.no_account, account = format_id(self.account))))?;
         let outcome = self.submit(connection, found.ledger.get())?;
         // Setting a limit returns `set` however often it is repeated.
         if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
@@ -441,7 +444,7 @@ async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Mar
     let account = session.query(move |connection| connection.account(AccountId::new(number))).await?;
     let has_money = |account: &Account| account.credits_posted > account.debits_posted;
     let warning = |account: Account| {
-        let sum = format!("{} {}", balance(&account), currency(account.ledger.get()));
+        let sum = format!("{} {}", format_balance(&account), currency(account.ledger.get()));
         html! { (fill!(session.messages().people.locked, sum, term)) }
     };
     Ok(account.filter(has_money).map(warning).into_iter().collect())
@@ -449,7 +452,11 @@ async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Mar
 
 /// Returns today's date if the bank has no business date yet.
 fn initial_date(connection: &dyn Connection) -> Result<Option<Day>, ConnectionError> {
-    Ok(connection.day_end_status()?.business_date.is_none().then(|| files::now(&Rules::default()).0))
+    Ok(connection
+        .day_end_status()?
+        .business_date
+        .is_none()
+        .then(|| files::now(&PaymentFileRules::default()).0))
 }
 
 /// Opens a deposit, so that the account earns interest from now on.
@@ -460,7 +467,7 @@ pub(super) fn open_deposit(
 ) -> Result<(), ActionError> {
     let product_id = fen_json::parse_id(product).map_err(|reason| FormError::of("product_id", reason))?;
     let action = AgreementAction::OpenDeposit { product_id, renews: false };
-    check_outcome(order::agree(connection, account, initial_date(connection)?, action)?)?;
+    check_outcome(order::change_agreement(connection, account, initial_date(connection)?, action)?)?;
     Ok(())
 }
 
@@ -475,7 +482,7 @@ pub(super) async fn agree(
     let fields = FIELDS.iter().map(|name| (*name, posted.text(name).to_owned())).collect();
     let request = AgreementRequest { kind: chosen, account: path_id(&account)?, form: posted.id()?, fields };
     let number = request.account;
-    let back = format!("/console/accounts/{}", id(number));
+    let back = format!("/console/accounts/{}", format_id(number));
     if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
     }

@@ -107,7 +107,8 @@ impl BackgroundJobs {
             return;
         }
         tokio::task::spawn_blocking(move || {
-            let result = run_at_low_priority(|| PaymentFiles::new(&*connection, directory).resume(&entry));
+            let result =
+                run_at_low_priority(|| PaymentFiles::new(&*connection, directory).execute_due_items(&entry));
             sums.invalidate(&user);
             let mut files = lock_ignoring_poison(&jobs.0.files);
             match result {
@@ -143,7 +144,7 @@ impl BackgroundJobs {
             // Day-end includes the payment files that are due on these days.
             let closed = run_at_low_priority(|| {
                 let bank = PaymentFiles::new(&*connection, directory);
-                day_end::close(&*connection, &bank, &import_rules, through, &mut |progress| {
+                day_end::close_days_through(&*connection, &bank, &import_rules, through, &mut |progress| {
                     report_progress(progress, Some(JobState::Running));
                 })
             });

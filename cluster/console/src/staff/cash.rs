@@ -9,7 +9,7 @@ use crate::sum_cache::Freshness;
 use fen_book::{Account, AccountFlags, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{AccountSearch, Direction, Period};
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use maud::{Markup, html};
 use std::time::Duration;
 
@@ -45,14 +45,14 @@ pub(super) async fn choices(session: &Session, ledger: u32) -> Vec<(String, Stri
     let in_currency = found.iter().filter(|account| account.ledger.get() == ledger);
     let choice = |account: &Account| {
         let label = format!("{}, {code} {}", show::name(account.id.get()), account.code);
-        (id(account.id.get()), label)
+        (format_id(account.id.get()), label)
     };
     in_currency.map(choice).collect()
 }
 
 /// Renders a payment's counterparty. The bank's own accounts have no named holder.
 pub(super) fn party(session: &Session, party: AccountId, choices: &[(String, String)]) -> Markup {
-    let is_internal = choices.iter().any(|(number, _)| *number == id(party.get()));
+    let is_internal = choices.iter().any(|(number, _)| *number == format_id(party.get()));
     html! {
         (show::party(party))
         @if is_internal { " " span.person { (session.messages().people.the_bank) } }

@@ -21,7 +21,7 @@ use fen_customers::{CustomerDetails, DetailField};
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
-use fen_workflows::formatting::{balance, id};
+use fen_workflows::formatting::{format_balance, format_id};
 use fen_workflows::loan::LoanResponse;
 use fen_workflows::order::{CommandOutcome, open_account, short_number};
 use maud::{Markup, html};
@@ -41,7 +41,7 @@ fn load_accounts(connection: &dyn Connection, customer_id: u64) -> Result<Custom
 
 pub(super) async fn page(session: Session, Path(customer_id): Path<String>) -> PageResult {
     let strings = &session.messages().staff;
-    let customer_id = customer::of(path_id(&customer_id)?);
+    let customer_id = customer::customer_number(path_id(&customer_id)?);
     let (accounts, loans) = session.query(move |connection| load_accounts(connection, customer_id)).await?;
     let details =
         session.query_customers(move |file| file.details(customer_id)).await.ok().flatten().flatten();
@@ -83,7 +83,7 @@ fn account_table(strings: &crate::i18n::Staff, accounts: &[Account]) -> Markup {
         vec![
             show::account_link(account.id),
             html! { (currency(ledger)) },
-            html! { (balance(account)) },
+            html! { (format_balance(account)) },
             html! { (unsigned_money(ledger, account.debits_pending.get())) },
         ]
     };
@@ -222,7 +222,8 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     let needs_details = customer.is_none() && session.customers.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
     if let Ok(Some(details)) = &customer_details {
-        let warnings = identity_warnings(session, details, customer::of(short_number(opening.form))).await;
+        let warnings =
+            identity_warnings(session, details, customer::customer_number(short_number(opening.form))).await;
         let summary =
             html! { p { (details.get(DetailField::Name)) ", " (details.get(DetailField::Identity)) } };
         let pages = ("/console/accounts", "/console/customers");
@@ -241,11 +242,11 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
             if let Some(details) = customer_details {
                 // The account already exists. If saving the name fails, it can be entered again on the
                 // customer page.
-                details::save(session, customer::of(number), details).await?;
+                details::save(session, customer::customer_number(number), details).await?;
             }
             let strings =
                 confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
-            Ok(redirect_with_flash(session, &format!("/console/accounts/{}", id(number)), &strings))
+            Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &strings))
         }
         Err(error) => {
             let form = open_form(session, customer, FormInput::resubmitted(&posted, &error)).await;

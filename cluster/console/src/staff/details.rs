@@ -10,7 +10,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_customers::{CustomerDetails, DetailField};
-use fen_workflows::customer::{self, Unsettled};
+use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
 /// Returns the label of a field.
@@ -102,7 +102,7 @@ fn erase_form(session: &Session, customer: u64) -> Markup {
 
 pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
-    let customer = customer::of(path_id(&customer_param)?);
+    let customer = customer::customer_number(path_id(&customer_param)?);
     let back = format!("/console/customers/{customer}");
     if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
@@ -128,13 +128,15 @@ pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedFor
 /// Erases a customer who has no remaining balances or loans at the bank.
 pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
-    let number = customer::of(path_id(&customer_param)?);
+    let number = customer::customer_number(path_id(&customer_param)?);
     let back = format!("/console/customers/{number}");
     if let Some(page) = posted.already_processed(&back)? {
         return Ok(page);
     }
     let unsettled = session
-        .query(move |connection| customer::unsettled(connection, &customer::accounts(connection, number)?))
+        .query(move |connection| {
+            customer::first_unsettled_obligation(connection, &customer::accounts(connection, number)?)
+        })
         .await?;
     let reason = match unsettled {
         None => {
@@ -142,10 +144,10 @@ pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm
             posted.mark_processed();
             return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
         }
-        Some(Unsettled::Account(account)) => {
+        Some(UnsettledObligation::Account(account)) => {
             fill!(strings.account_unsettled, account = super::show::name(account.get()))
         }
-        Some(Unsettled::Loan(loan)) => fill!(strings.loan_unsettled, loan),
+        Some(UnsettledObligation::Loan(loan)) => fill!(strings.loan_unsettled, loan),
     };
     Ok(rejected(session, strings.erase, &back, &FormError::of("", reason), &html! {}))
 }

@@ -25,7 +25,7 @@ use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
-use fen_access::{Operation, Rejection};
+use fen_access::{AccessDenial, Operation};
 use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
 use fen_connection::ConnectionError;
@@ -37,9 +37,10 @@ use fen_payments::uploads::Uploads;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{
-    DuplicatePolicy, FilesError, LoadedRules, PaymentFiles, ReportFormat, named_payees, reason,
+    DuplicatePolicy, LoadedRules, PaymentFiles, PaymentFilesError, ReportFormat, named_payees,
+    payment_narrative,
 };
-use fen_workflows::formatting::{id, ratio};
+use fen_workflows::formatting::{format_id, format_percentage};
 use fen_workflows::order::new_id;
 use maud::{Markup, html};
 use std::path::PathBuf;
@@ -63,22 +64,24 @@ pub(super) fn directory(session: &Session) -> Result<PathBuf, Error> {
 pub(super) async fn with_payment_files<T: Send + 'static>(
     session: &Session,
     directory: PathBuf,
-    work: impl FnOnce(&PaymentFiles<'_>) -> Result<T, FilesError> + Send + 'static,
-) -> Result<Result<T, FilesError>, Error> {
+    work: impl FnOnce(&PaymentFiles<'_>) -> Result<T, PaymentFilesError> + Send + 'static,
+) -> Result<Result<T, PaymentFilesError>, Error> {
     session
         .query(move |connection| Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory)))))
         .await
 }
 
 /// Converts a payment file error to the error that the page displays.
-fn page_error(page_error: &FilesError) -> Error {
+fn page_error(page_error: &PaymentFilesError) -> Error {
     match page_error {
-        FilesError::Unknown => Error::not_found(page_error.to_string()),
-        FilesError::Books(_) | FilesError::Stopped(_) => Error::unreachable(page_error.to_string()),
-        FilesError::Store(_) | FilesError::Repeats(_) | FilesError::Write(_) => {
+        PaymentFilesError::Unknown => Error::not_found(page_error.to_string()),
+        PaymentFilesError::Books(_) | PaymentFilesError::Stopped(_) => {
+            Error::unreachable(page_error.to_string())
+        }
+        PaymentFilesError::Store(_) | PaymentFilesError::Repeats(_) | PaymentFilesError::Write(_) => {
             Error::bad_request(page_error.to_string())
         }
-        FilesError::Rejected(status) => Error::bad_request(crate::i18n::rejection(status.name()).1),
+        PaymentFilesError::Rejected(status) => Error::bad_request(crate::i18n::rejection(status.name()).1),
     }
 }
 
@@ -95,9 +98,9 @@ pub(super) async fn reasons(
     let file_purposes = session.query(move |connection| {
         let Some(directory) = directory else { return Ok(vec![None; owned_lines.len()]) };
         let mut remittance_texts = PaymentFiles::new(connection, directory).remittance_store();
-        let purposes = owned_lines
-            .iter()
-            .map(|line| reason(remittance_texts.for_line(line), line.transfer.credit_account_id == account));
+        let purposes = owned_lines.iter().map(|line| {
+            payment_narrative(remittance_texts.for_line(line), line.transfer.credit_account_id == account)
+        });
         Ok(purposes.collect())
     });
     // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
@@ -249,10 +252,10 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
     let (name, id) = (new_id(), posted.text("message_id").to_owned());
     let (bytes, uploads) = (upload.bytes.clone(), Uploads::in_dir(&directory));
     let checked = with_payment_files(session, directory, move |payment_files| {
-        let disk = |error| FilesError::Store(FileStoreError::Io(uploads.path(name), error));
+        let disk = |error| PaymentFilesError::Store(FileStoreError::Io(uploads.path(name), error));
         let checked = uploads.store(name, &bytes).map_err(disk).and_then(|stored| {
             let check =
-                payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))?;
+                payment_files.dry_run(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty()))?;
             // A file that cannot be read again has errors, which the check reports.
             Ok((check, named_payees(&stored, &rules).unwrap_or_default()))
         });
@@ -331,12 +334,15 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         }
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
         let _draft = lock_draft();
-        let entered =
-            payment_files.register(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
+        let entered = payment_files
+            .submit_with_findings(&path, &rules, (&by, id), on_repeats)
+            .map(|entered| entered.entry);
         match &entered {
             // A retry may succeed, so keep the upload.
             Err(
-                FilesError::Books(_) | FilesError::Stopped(_) | FilesError::Store(FileStoreError::Io(..)),
+                PaymentFilesError::Books(_)
+                | PaymentFilesError::Stopped(_)
+                | PaymentFilesError::Store(FileStoreError::Io(..)),
             ) => {
                 return entered.map(Some);
             }
@@ -350,7 +356,7 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     let entry = match submitted.await? {
         Ok(Some(entry)) => entry,
         Ok(None) => return Err(Error::bad_request(strings.upload_gone)),
-        Err(FilesError::Rejected(status)) => return reject(crate::i18n::rejection(status.name()).1),
+        Err(PaymentFilesError::Rejected(status)) => return reject(crate::i18n::rejection(status.name()).1),
         Err(cause) => return reject(cause.to_string()),
     };
     share(session, directory.clone(), entry.clone());
@@ -414,7 +420,7 @@ pub(super) async fn file_page(
         (strings.items, html! { (count(file.items)) }),
         (
             strings.done,
-            html! { (count(progress.taken)) " " small { (ratio(progress.taken.into(), file.items.into())) } },
+            html! { (count(progress.taken)) " " small { (format_percentage(progress.taken.into(), file.items.into())) } },
         ),
         (strings.rejected, html! { (count(progress.refused)) }),
         (strings.sum, html! { (sum(&entry)) }),
@@ -541,7 +547,7 @@ pub(super) async fn status_report(
         && let Ok(principal) = session.principal.parse()
     {
         return Err(Error::forbidden(
-            Rejection::MissingRole { principal, operation: Operation::ReadFiles }.to_string(),
+            AccessDenial::MissingRole { principal, operation: Operation::ReadFiles }.to_string(),
         ));
     }
     let entry = entry_of(&session, &file_param).await?;
@@ -551,7 +557,7 @@ pub(super) async fn status_report(
         "answer.xml" => (ReportFormat::StatusReport, "application/xml"),
         _ => return Err(Error::no_page()),
     };
-    let file = id(entry.file.key);
+    let file = format_id(entry.file.key);
     let written = with_payment_files(&session, directory(&session)?, move |payment_files| {
         payment_files.report(&entry, form)
     })

@@ -12,8 +12,8 @@ use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
 use fen_terms::Day;
 use fen_terms::shown::currency;
-use fen_workflows::formatting::{example, grouped_amount};
-use fen_workflows::order::{CommandOutcome, OrderError};
+use fen_workflows::formatting::{example_amount, parse_grouped_amount};
+use fen_workflows::order::{CommandError, CommandOutcome};
 use maud::{Markup, html};
 
 /// The result of a page or form handler.
@@ -53,16 +53,16 @@ impl From<ConnectionError> for ActionError {
 
 impl From<FieldError> for ActionError {
     fn from(error: FieldError) -> Self {
-        OrderError::from(error).into()
+        CommandError::from(error).into()
     }
 }
 
-impl From<OrderError> for ActionError {
-    fn from(error: OrderError) -> Self {
+impl From<CommandError> for ActionError {
+    fn from(error: CommandError) -> Self {
         match error {
-            OrderError::Field { field, reason } => Self::FormError(FormError { field, message: reason }),
-            OrderError::Books(error) => Self::Ledger(error),
-            OrderError::InvalidResponse(message) => Self::Ledger(ConnectionError::Unreachable(message)),
+            CommandError::Field { field, reason } => Self::FormError(FormError { field, message: reason }),
+            CommandError::Books(error) => Self::Ledger(error),
+            CommandError::InvalidResponse(message) => Self::Ledger(ConnectionError::Unreachable(message)),
         }
     }
 }
@@ -108,12 +108,12 @@ pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
 /// Parses a positive amount as entered by a user into minor units.
 pub(super) fn amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormError> {
     let strings = &MessageCatalog::current().staff;
-    match grouped_amount(text, ledger) {
+    match parse_grouped_amount(text, ledger) {
         Some(0) => Err(FormError::of(field, strings.zero_amount)),
         Some(minor) => Ok(minor),
         None => {
             let message =
-                fill!(strings.invalid_amount, currency = currency(ledger), example = example(ledger));
+                fill!(strings.invalid_amount, currency = currency(ledger), example = example_amount(ledger));
             Err(FormError::of(field, message))
         }
     }

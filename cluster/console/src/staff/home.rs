@@ -11,16 +11,16 @@ use crate::layout::{self, Severity, TableColumn, items, list, message};
 use crate::session::Session;
 use crate::sum_cache::Freshness;
 use axum::response::{IntoResponse, Redirect};
-use fen_access::request::{AccessReply, ProposalView, Request};
+use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
 use fen_access::role::Permission;
 use fen_book::AccountId;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::decisions::DecisionResponse;
 use fen_json::loan_reply::LoanSummary;
-use fen_json::report::sums;
+use fen_json::report::totals_by_ledger;
 use fen_terms::shown::money;
-use fen_workflows::customer::of as customer_of;
+use fen_workflows::customer::customer_number as customer_of;
 use fen_workflows::formatting::parse_id;
 use maud::{Markup, html};
 use std::cmp::Reverse;
@@ -57,7 +57,8 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
         return Ok(Vec::new());
     };
     let json_error = |error: serde_json::Error| Error::unreachable(error.to_string());
-    let reply = client.access(&serde_json::to_string(&Request::Proposals).map_err(json_error)?).await?;
+    let reply =
+        client.access(&serde_json::to_string(&AccessControlRequest::Proposals).map_err(json_error)?).await?;
     let AccessReply::Proposals(mut all) = serde_json::from_str(&reply).map_err(json_error)? else {
         return Ok(Vec::new());
     };
@@ -205,7 +206,7 @@ async fn accounts(session: &Session) -> Result<Markup, Error> {
     Ok(html! {
         (items(&dates))
         (show::cached_aggregate("sums", &sum, |lines| {
-            let is_balanced = sums(lines).iter().all(|(_, debits, credits)| debits == credits);
+            let is_balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
             let (tone, summary) = if is_balanced { (Severity::Success, staff.balanced) } else { (Severity::Error, staff.not_balanced) };
             message(tone, &html! { p { (summary) " " (show::link("/console/trial-balance", staff.trial_balance)) } })
         }))

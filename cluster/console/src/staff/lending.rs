@@ -13,12 +13,12 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_terms::shown::currency;
-use fen_workflows::formatting::{balance, id, parse_id};
+use fen_workflows::formatting::{format_balance, format_id, parse_id};
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{loan_event, loan_number_in_slot, numbers_in_slot};
+use fen_workflows::order::{loan_number_in_slot, numbers_in_slot, submit_loan_event};
 use fen_workflows::{customer, files, first_day, input};
 use maud::{Markup, html};
 
@@ -32,7 +32,7 @@ const CHOICES_MAX: usize = 50;
 pub(super) fn account_choices(accounts: &[Account]) -> Vec<(String, String)> {
     let choice = |account: &Account| {
         let (name, currency) = (show::name(account.id.get()), currency(account.ledger.get()));
-        (id(account.id.get()), format!("{name}, {} {currency}", balance(account)))
+        (format_id(account.id.get()), format!("{name}, {} {currency}", format_balance(account)))
     };
     accounts.iter().map(choice).collect()
 }
@@ -119,19 +119,23 @@ impl DisbursementRequest {
         if connection.day_end_status()?.business_date.is_none() {
             let first_date = self.on.ok_or_else(|| FormError::of("on", strings.no_day_yet))?;
             // The date of the first loan permanently sets the initial business date.
-            if let Some(warning) = first_day::implausibility(first_date, files::now(&Rules::default()).0) {
+            if let Some(warning) = first_day::implausible_first_date_reason(
+                first_date,
+                files::now(&PaymentFileRules::default()).0,
+            ) {
                 return Err(FormError::of("on", String::from(warning)).into());
             }
         }
         let account = connection.account(AccountId::new(self.account))?;
-        let account = account
-            .ok_or_else(|| FormError::of("account", fill!(strings.no_account, account = id(self.account))))?;
+        let account = account.ok_or_else(|| {
+            FormError::of("account", fill!(strings.no_account, account = format_id(self.account)))
+        })?;
         let ledger = account.ledger.get();
         let minor = forms::amount(&self.amount, "amount", ledger)?;
         let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
-        let action = input::disbursement(self.product, self.account, minor, rate, self.periods);
+        let action = input::disbursement_action(self.product, self.account, minor, rate, self.periods);
         let free_id = loan_number_in_slot(connection, account.id, self.event)?;
-        let disburse = |loan: u128| loan_event(connection, self.event, loan, self.on, action.clone());
+        let disburse = |loan: u128| submit_loan_event(connection, self.event, loan, self.on, action.clone());
         let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
         // If the form was submitted before, its loan already exists under one of the ids that were skipped.
         let mut skipped_ids = numbers_in_slot(account.id, self.event).take_while(|number| *number < free_id);
@@ -156,14 +160,14 @@ impl DisbursementRequest {
 pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     posted.id()?;
-    let customer = customer::of(path_id(&customer_param)?);
+    let customer = customer::customer_number(path_id(&customer_param)?);
     let result = match DisbursementRequest::parse(&posted) {
         Ok(request) => run_action(session, move |connection| request.send(connection)).await?,
         Err(error) => Err(error),
     };
     match result {
         Ok((loan, message)) => {
-            Ok(redirect_with_flash(session, &format!("/console/loans/{}", id(loan)), &message))
+            Ok(redirect_with_flash(session, &format!("/console/loans/{}", format_id(loan)), &message))
         }
         Err(mut error) => {
             // The form has a single field for both kinds of rate.

@@ -21,9 +21,9 @@ use fen_connection::LoanEventAmounts;
 use fen_ledger::Direction;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
-use fen_workflows::formatting::{has_loan_event_id, id, parse_id};
-use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
-use fen_workflows::payment::reverse_event;
+use fen_workflows::formatting::{format_id, is_first_posting_of_loan_event, parse_id};
+use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits};
+use fen_workflows::payment::build_loan_event_reversal;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -48,8 +48,9 @@ fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
     for posting in postings {
         let name = fen_ledger::loan_posting(&posting).unwrap_or_default();
         let day = explicit_value_date(&posting).map_or_else(String::new, |day| day.to_string());
-        let is_same =
-            |event: &LoanPageEvent| !has_loan_event_id(&posting) && event.name == name && event.day == day;
+        let is_same = |event: &LoanPageEvent| {
+            !is_first_posting_of_loan_event(&posting) && event.name == name && event.day == day
+        };
         match events.last_mut().filter(|event| is_same(event)) {
             Some(event) => event.postings.push(posting),
             None => events.push(LoanPageEvent { id: posting.id.get(), name, day, postings: vec![posting] }),
@@ -80,7 +81,9 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
         Ok(Some((view, events, moved)))
     });
     let Some((view, events, moved)) = found.await? else {
-        let found = session.query(move |connection| fen_workflows::takings::find(connection, number)).await?;
+        let found = session
+            .query(move |connection| fen_workflows::takings::find_takings_loan(connection, number))
+            .await?;
         let loan = found.ok_or_else(|| Error::not_found(fill!(strings.no_loan, loan = loan_param)))?;
         return Ok(microfinance::takings_page(&session, &loan).into_response());
     };
@@ -104,7 +107,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
             (timeline(&session, &view, &events, (&moved, requesters)))
         }
     };
-    Ok(layout::page(&session, &format!("{} {}", strings.loan, id(number)), &body).into_response())
+    Ok(layout::page(&session, &format!("{} {}", strings.loan, format_id(number)), &body).into_response())
 }
 
 /// Returns the links to a loan's printable documents.
@@ -123,7 +126,7 @@ fn files(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String,
 /// Renders the loan's status, its key figures and its terms.
 fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
-    let amount = |sum: Minor| html! { (money(*ledger, sum.0)) };
+    let amount = |sum: MinorUnits| html! { (money(*ledger, sum.0)) };
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let overdue = loan.overdue.total();
     let mut metrics = vec![
@@ -135,7 +138,7 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         let next = html! { (money(*ledger, due)) " " small.day { (fill!(strings.on_day, due_on)) } };
         metrics.insert(2, (strings.next_due, next));
     }
-    let unless_zero = |sum: Minor| html! { @if sum.0 != 0 { (amount(sum)) } };
+    let unless_zero = |sum: MinorUnits| html! { @if sum.0 != 0 { (amount(sum)) } };
     let written_off = loan.given_up.as_ref().map(fen_workflows::loan::ComponentAmounts::total);
     let percent = |rate: Option<&str>| html! { @if let Some(rate) = rate { (rate) " %" } };
     let servicing = &MessageCatalog::current().servicing;
@@ -147,7 +150,7 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
         (strings.drawn, amount(loan.drawn)),
         (strings.paid_so_far, amount(loan.paid.total())),
         (strings.interest_owed, amount(owed.interest)),
-        (strings.fees_owed, amount(Minor(owed.fees.0 + owed.penalties.0))),
+        (strings.fees_owed, amount(MinorUnits(owed.fees.0 + owed.penalties.0))),
         (strings.line, unless_zero(loan.line.unwrap_or_default())),
         (strings.overpaid, unless_zero(loan.overpaid)),
         (strings.written_off_total, unless_zero(written_off.unwrap_or_default())),
@@ -250,7 +253,7 @@ fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
 }
 
 /// A function that selects one amount of an instalment.
-type InstalmentSum = fn(&InstalmentView) -> Minor;
+type InstalmentSum = fn(&InstalmentView) -> MinorUnits;
 
 fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
@@ -259,7 +262,9 @@ fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let all: [(TableColumn<'_>, bool, InstalmentSum); 11] = [
         (TableColumn::OptionalNumber(strings.principal), true, |row| row.due.principal),
         (TableColumn::OptionalNumber(strings.interest), true, |row| row.due.interest),
-        (TableColumn::OptionalNumber(strings.fees), false, |row| Minor(row.due.fees.0 + row.due.penalties.0)),
+        (TableColumn::OptionalNumber(strings.fees), false, |row| {
+            MinorUnits(row.due.fees.0 + row.due.penalties.0)
+        }),
         (TableColumn::Number(strings.total), true, |row| row.due.total()),
         (TableColumn::OptionalNumber(strings.subsidised), false, |row| row.subsidised),
         (TableColumn::OptionalNumber(strings.waived), false, |row| row.waived.total()),
@@ -331,8 +336,8 @@ fn timeline(
         let amount = Some(event.paid()).filter(|paid| *paid > 0).or(written_off);
         let amount = amount.map(|minor| money(view.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
         // A reversal without an explicit id gets the bitwise complement of the event's id.
-        let is_reversed = exists(reverse_event(event.id).0) || exists(!event.id);
-        let is_reversible = event.postings.first().is_some_and(has_loan_event_id) && event.name != "reversed";
+        let is_reversed = exists(build_loan_event_reversal(event.id).0) || exists(!event.id);
+        let is_reversible = event.postings.first().is_some_and(is_first_posting_of_loan_event) && event.name != "reversed";
         vec![
             show::day(&event.day),
             html! { (show::display_term(event.name)) @if is_reversed { " (" (strings.reversed) ")" } },

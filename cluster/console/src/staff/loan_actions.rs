@@ -15,17 +15,17 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::Amount;
-use fen_book::loan::event::{ChargeKind, DebtKind};
+use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{LoanAction, Reschedule};
 use fen_connection::Connection;
 use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_terms::shown::money;
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use fen_workflows::input;
 use fen_workflows::loan::LoanResponse;
-use fen_workflows::order::{CommandOutcome, execute_loan_command, loan_event};
-use fen_workflows::payment::reverse_event;
+use fen_workflows::order::{CommandOutcome, execute_loan_command, submit_loan_event};
+use fen_workflows::payment::build_loan_event_reversal;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -137,9 +137,9 @@ pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
                 summary { (session.messages().servicing.payoff_quote) }
                 (loan_quotes::quote_form(loan, &view.loan.as_of))
             }
-            a href=(format!("/console/collections/{}", id(loan))) { (session.messages().collections.open_case) }
+            a href=(format!("/console/collections/{}", format_id(loan))) { (session.messages().collections.open_case) }
         }
-        a href=(format!("/console/loans/{}/security", id(loan))) { (session.messages().servicing.security) }
+        a href=(format!("/console/loans/{}/security", format_id(loan))) { (session.messages().servicing.security) }
     })
 }
 
@@ -239,7 +239,7 @@ fn repay_form(session: &Session, view: &LoanWithCurrency, input: FormInput<'_>) 
 }
 
 fn action(loan: &LoanResponse, kind: LoanForm) -> String {
-    format!("/console/loans/{}/{}", id(super::lending::loan_id(loan)), kind.name())
+    format!("/console/loans/{}/{}", format_id(super::lending::loan_id(loan)), kind.name())
 }
 
 /// Renders the form that reverses an event.
@@ -249,7 +249,7 @@ pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) 
     }
     let strings = &session.messages().staff;
     let fields = html! {
-        input type="hidden" name="event" value=(id(event));
+        input type="hidden" name="event" value=(format_id(event));
         button.grave { (strings.reverse_confirm) }
     };
     layout::confirmation(strings.reverse, &layout::form(session, &action(loan, LoanForm::Reverse), &fields))
@@ -295,7 +295,7 @@ impl LoanActionRequest {
     }
 
     fn amount_or_zero(&self, field: &str, ledger: u32) -> Result<Amount, FormError> {
-        match fen_workflows::formatting::grouped_amount(self.text(field), ledger) {
+        match fen_workflows::formatting::parse_grouped_amount(self.text(field), ledger) {
             Some(minor) => Ok(Amount::new(minor)),
             None => forms::amount(self.text(field), field, ledger).map(Amount::new),
         }
@@ -312,7 +312,7 @@ impl LoanActionRequest {
         let invalid_count = |_| FormError::of("periods", MessageCatalog::current().staff.invalid_count);
         Ok(Reschedule {
             periods: periods.map_err(invalid_count)?,
-            shift: input::shift(self.day("from_day")?, self.day("to_day")?)?,
+            shift: input::due_date_shift(self.day("from_day")?, self.day("to_day")?)?,
             rate: optional("rate").map(|rate| input::percent("rate", rate)).transpose()?,
             first_due_on: self.day("first_due_on")?.map(business_date),
             ..Reschedule::default()
@@ -345,9 +345,10 @@ impl LoanActionRequest {
         let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
         let action = match self.kind {
             LoanForm::Repay => return Ok(self.repayment(ledger)?.send(connection, view.loan.payoff.0)?),
-            LoanForm::Prepay => {
-                LoanAction::Prepay { account_id: input::payer(self.payer()?), amount: self.amount(ledger)? }
-            }
+            LoanForm::Prepay => LoanAction::Prepay {
+                account_id: input::payer_account_id(self.payer()?),
+                amount: self.amount(ledger)?,
+            },
             LoanForm::Sell => {
                 let owner =
                     show::read(self.text("owner")).map_err(|_| FormError::of("owner", strings.invalid_id))?;
@@ -357,23 +358,24 @@ impl LoanActionRequest {
                 }
             }
             LoanForm::WaiveDebt => {
-                let kind = DebtKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
+                let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == self.text("kind"));
                 let kind = kind.ok_or_else(|| FormError::of("kind", strings.choose))?;
                 LoanAction::WaiveDebt { kind, amount: self.amount(ledger)? }
             }
             LoanForm::Settle => LoanAction::Settle {
-                account_id: input::payer(self.payer()?),
+                account_id: input::payer_account_id(self.payer()?),
                 amount: self.amount_or_zero("amount", ledger)?,
             },
-            LoanForm::Recover => {
-                LoanAction::Recover { account_id: input::payer(self.payer()?), amount: self.amount(ledger)? }
-            }
+            LoanForm::Recover => LoanAction::Recover {
+                account_id: input::payer_account_id(self.payer()?),
+                amount: self.amount(ledger)?,
+            },
             LoanForm::Refund => {
-                LoanAction::Refund { account_id: input::payer(None), amount: self.amount(ledger)? }
+                LoanAction::Refund { account_id: input::payer_account_id(None), amount: self.amount(ledger)? }
             }
             LoanForm::Charge => {
                 let (due_on, amount) = (self.day("due_on")?, self.amount(ledger)?);
-                input::charge(self.charge_kind()?, amount, due_on, self.day("on")?)
+                input::charge_action(self.charge_kind()?, amount, due_on, self.day("on")?)
             }
             LoanForm::Waive => {
                 let amount = self.amount(ledger)?;
@@ -384,16 +386,16 @@ impl LoanActionRequest {
             LoanForm::Reverse => {
                 let event = fen_workflows::formatting::parse_id(self.text("event"));
                 let event = event.map_err(|_| FormError::of("", strings.invalid_id))?;
-                return Ok(execute_loan_command(connection, reverse_event(event).1)?);
+                return Ok(execute_loan_command(connection, build_loan_event_reversal(event).1)?);
             }
         };
-        Ok(loan_event(connection, self.form, self.loan, self.day("on")?, action)?)
+        Ok(submit_loan_event(connection, self.form, self.loan, self.day("on")?, action)?)
     }
 
     /// Executes the action and returns a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
         let strings = &MessageCatalog::current().staff;
-        let missing = || FormError::of("", fill!(strings.no_loan, loan = id(self.loan)));
+        let missing = || FormError::of("", fill!(strings.no_loan, loan = format_id(self.loan)));
         let before = load_loan(connection, self.loan)?.ok_or_else(missing)?;
         let outcome = self.submit(connection, &before)?;
         if self.text("how") == "due" && outcome.status == "amount_must_not_be_zero" {
@@ -418,7 +420,7 @@ impl LoanActionRequest {
                 fill!(
                     strings.loan_operation_done,
                     kind = self.kind.title(strings),
-                    loan = id(self.loan),
+                    loan = format_id(self.loan),
                     payoff
                 )
             }
@@ -476,7 +478,7 @@ pub(super) async fn handle_action(
         LoanForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
     let loan = path_id(&loan_param)?;
     let input = FIELDS.into_iter().map(|field| (field, posted.text(field).to_owned())).collect();
-    let back = format!("/console/loans/{}", id(loan));
+    let back = format!("/console/loans/{}", format_id(loan));
     if action_kind == LoanForm::Repay && posted.text("how") == "amount" && !forms::is_confirmed(&posted) {
         let warnings = overpayment_warnings(session, loan, posted.text("amount")).await?;
         if let Some(confirmation) =

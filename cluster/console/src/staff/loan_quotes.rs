@@ -14,10 +14,10 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use fen_book::loan::order::Reschedule;
 use fen_connection::{Connection, report_query};
-use fen_json::loan_queries::{LoanQuoteResponse, PreviewRequest, QuoteRequest};
+use fen_json::loan_queries::{LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest};
 use fen_terms::Day;
 use fen_terms::shown::{currency, money};
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use fen_workflows::loan::{InstalmentView, LoanResponse};
 use maud::{Markup, html};
 
@@ -25,7 +25,7 @@ use maud::{Markup, html};
 pub(super) fn quote_form(loan: u128, on: &str) -> Markup {
     let strings = &MessageCatalog::current().servicing;
     html! {
-        form method="get" action=(format!("/console/loans/{}/quote", id(loan))) {
+        form method="get" action=(format!("/console/loans/{}/quote", format_id(loan))) {
             (FormInput::default().field(strings.payoff_date, "on", FieldKind::Date, on))
             button { (strings.calculate_quote) }
         }
@@ -37,7 +37,8 @@ pub(super) async fn quote(session: Session, Path(loan_param): Path<String>, quer
     let (loan_id, on) = (path_id(&loan_param)?, show::query_day(&query, "on")?);
     let found = session.query(move |books| {
         let Some(view) = load_loan(books, loan_id)? else { return Ok(None) };
-        let quote = books.run_report(report_query::LoanQuote(QuoteRequest { loan_id, on }))?.pop().flatten();
+        let quote =
+            books.run_report(report_query::LoanQuote(PayoffQuoteRequest { loan_id, on }))?.pop().flatten();
         Ok(quote.map(|quote| (view.ledger, quote)))
     });
     let (ledger, quote) =
@@ -80,10 +81,14 @@ pub(super) fn preview(
     effective_on: Option<Day>,
     change: Reschedule,
 ) -> Result<(LoanWithCurrency, LoanResponse), ActionError> {
-    let missing = || FormError::of("", fill!(MessageCatalog::current().staff.no_loan, loan = id(loan_id)));
+    let missing =
+        || FormError::of("", fill!(MessageCatalog::current().staff.no_loan, loan = format_id(loan_id)));
     let before = load_loan(books, loan_id)?.ok_or_else(missing)?;
-    let found =
-        books.run_report(report_query::LoanPreview(PreviewRequest { loan_id, effective_on, change }))?;
+    let found = books.run_report(report_query::LoanPreview(ReschedulePreviewRequest {
+        loan_id,
+        effective_on,
+        change,
+    }))?;
     let found = found.into_iter().flatten().next().ok_or_else(missing)?;
     let (field, message) = rejection(&found.status);
     let after = found.loan.ok_or_else(|| FormError::of(field, message))?;

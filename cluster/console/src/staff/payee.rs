@@ -44,7 +44,7 @@ pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormErro
         if is_account || number >> 64 != 0 {
             return Ok(Ok(number));
         }
-        vec![customer::of(number)]
+        vec![customer::customer_number(number)]
     } else {
         let text = entered.to_owned();
         let found = session.query_customers(move |file| file.find(&text, NAME_MATCHES_MAX)).await?;
@@ -72,7 +72,7 @@ pub(super) async fn warnings(session: &Session, from: u128, to: u128) -> Result<
     let is_new = session.query(move |connection| {
         let Some(payee) = connection.account(AccountId::new(to))? else { return Ok(false) };
         let is_customer_account = payee.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-        if customer::of(from) == customer::of(to) || !is_customer_account {
+        if customer::customer_number(from) == customer::customer_number(to) || !is_customer_account {
             return Ok(false);
         }
         let search = TransferSearch {
@@ -94,6 +94,7 @@ pub(super) async fn save_purpose(posted: &PostedForm, from: u128, payment: u128)
     if text.is_empty() {
         return Ok(());
     }
-    let request = CustomerRequest::Explain { payment: text_key(payment), payer: customer::of(from), text };
+    let request =
+        CustomerRequest::Explain { payment: text_key(payment), payer: customer::customer_number(from), text };
     posted.session.query_customers(move |file| file.execute(request)).await.map(|_| ())
 }

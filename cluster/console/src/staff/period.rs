@@ -12,7 +12,7 @@ use fen_access::role::Permission;
 use fen_book::BusinessDate;
 use fen_book::agreement::command::AgreementAction;
 use fen_terms::Day;
-use fen_workflows::order::agree;
+use fen_workflows::order::change_agreement;
 use maud::{Markup, html};
 
 /// Returns the last day of the month before a business date.
@@ -42,7 +42,12 @@ pub(super) async fn close(posted: PostedForm) -> PageResult {
     let closed = match through {
         Ok(day) => {
             run_action(session, move |connection| {
-                Ok(check_outcome(agree(connection, 0, None, AgreementAction::ClosePeriod { through: day })?)?)
+                Ok(check_outcome(change_agreement(
+                    connection,
+                    0,
+                    None,
+                    AgreementAction::ClosePeriod { through: day },
+                )?)?)
             })
             .await?
         }

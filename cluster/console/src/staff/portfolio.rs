@@ -19,7 +19,7 @@ use fen_book::loan::money::Money;
 use fen_ledger::reports::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
-use fen_workflows::formatting::ratio;
+use fen_workflows::formatting::format_percentage;
 use futures_util::future::try_join;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -196,7 +196,7 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
         (
             strings.non_performing,
             html! {
-                (ratio(totals.non_performing.get(), totals.open.principal.get())) " " small { (money(totals.non_performing)) }
+                (format_percentage(totals.non_performing.get(), totals.open.principal.get())) " " small { (money(totals.non_performing)) }
             },
         ),
         (strings.provisions, money(totals.open.provision)),
@@ -238,7 +238,7 @@ fn slices(
             badge(*tone, &show::display_term(name)),
             html! { (count(slice.loans)) },
             html! { (money(ledger, slice.principal.get())) },
-            html! { (ratio(slice.principal.get(), total)) (meter(*tone, slice.principal.get(), total)) },
+            html! { (format_percentage(slice.principal.get(), total)) (meter(*tone, slice.principal.get(), total)) },
             html! { (money(ledger, slice.provision.get())) },
         ]
     });
@@ -309,7 +309,7 @@ fn products(strings: &Staff, products: &[ProductPortfolio]) -> Markup {
             html! { (show::link(&format!("/console/portfolio?product={id}"), &show::product_name(&id))) " " small.quiet { (currency(ledger)) } },
             html! { (count(open.loans)) },
             html! { (money(ledger, open.principal.get())) },
-            html! { (ratio(product.non_performing().get(), open.principal.get())) },
+            html! { (format_percentage(product.non_performing().get(), open.principal.get())) },
             html! { (money(ledger, open.provision.get())) },
         ]
     };

@@ -18,7 +18,7 @@ use fen_terms::shown::{currency, decimal, money, unsigned_money};
 use fen_terms::{
     Accrual, Amortisation, Currency, DayCount, InterestMethod, Money, Schedule, Terms, schedule,
 };
-use fen_workflows::formatting::{format_input, id};
+use fen_workflows::formatting::{format_id, format_input};
 use fen_workflows::loan::annual_cost;
 use maud::{Markup, html};
 use serde_json::{Map, Value, json};
@@ -156,7 +156,9 @@ pub(super) async fn list(session: Session) -> PageResult {
 async fn load_product(session: &Session, product_param: &str) -> Result<Value, Error> {
     let number = path_id(product_param)?;
     let found = session.query(move |connection| lookup(connection, &[number])).await?.pop();
-    found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_product, product = id(number))))
+    found.ok_or_else(|| {
+        Error::not_found(fill!(session.messages().staff.no_product, product = format_id(number)))
+    })
 }
 
 /// Renders a product's page. `actions` renders the forms that change the product.
@@ -320,7 +322,7 @@ fn as_terms(
             terms[name] = value.clone();
         }
     }
-    fen_json::terms::terms(&as_fields(&terms))
+    fen_json::terms::parse_loan_terms(&as_fields(&terms))
 }
 
 /// Converts a value for the field readers of `fen-json`, which accept every number as a string.

@@ -95,7 +95,10 @@ async fn render(
         RiskReport::Quality => {
             let found = session.sum(key, freshness, move |books| {
                 let history = PortfolioQuery { by: GroupBy::Total, months: CHART_MONTHS, ..request.clone() };
-                Ok((collections::quality(books, request.clone())?, collections::quality(books, history)?))
+                Ok((
+                    collections::portfolio_quality(books, request.clone())?,
+                    collections::portfolio_quality(books, history)?,
+                ))
             });
             show::cached_aggregate("report", &found.await?, |(groups, history)| {
                 quality::render(by, groups, history)

@@ -13,7 +13,7 @@ use crate::session::Session;
 use axum::extract::Path;
 use fen_access::Operation;
 use fen_book::Outcome;
-use fen_book::loan::pricing::{Floating, Repricing};
+use fen_book::loan::pricing::{FloatingRate, Repricing};
 use fen_connection::Connection;
 use fen_terms::Rate;
 use fen_workflows::input;
@@ -74,7 +74,7 @@ fn reprice(
     let pricing = &mut product.pricing;
     match (basis.as_str(), pricing.floating) {
         (REFERENCE, Some(floating)) => {
-            pricing.floating = Some(Floating { reference: percent, from: day, ..floating });
+            pricing.floating = Some(FloatingRate { reference: percent, from: day, ..floating });
         }
         ("year", None) => pricing.repricing = Some(Repricing { rate: Rate::annual(percent), from: day }),
         ("day", None) => pricing.repricing = Some(Repricing { rate: Rate::daily(percent), from: day }),

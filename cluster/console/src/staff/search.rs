@@ -20,7 +20,7 @@ use fen_payments::texts::{RemittanceInfo, SearchCursor, SearchTerms};
 use fen_terms::shown::currency;
 use fen_workflows::customer;
 use fen_workflows::files::{PaymentFiles, on_one_line};
-use fen_workflows::formatting::{balance, id};
+use fen_workflows::formatting::{format_balance, format_id};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 
@@ -54,13 +54,13 @@ fn find(
     if number == 0 {
         return Ok(found);
     }
-    found.accounts = customer::accounts(connection, customer::of(number))?;
+    found.accounts = customer::accounts(connection, customer::customer_number(number))?;
     if found.accounts.is_empty() {
         found.accounts.extend(connection.account(AccountId::new(number))?);
     }
     found.loan = connection.loan(number)?.map(|_| number);
     if found.loan.is_none() {
-        found.loan = fen_workflows::takings::find(connection, number)?.map(|_| number);
+        found.loan = fen_workflows::takings::find_takings_loan(connection, number)?.map(|_| number);
     }
     found.transfer = connection.transfer(TransferId::new(number))?;
     let search = TransferSearch {
@@ -78,11 +78,11 @@ fn find(
 impl SearchResults {
     /// Returns the URL of the result if there is exactly one.
     fn single_result_url(&self) -> Option<String> {
-        let customer = self.accounts.first().map(|account| customer::of(account.id.get()));
+        let customer = self.accounts.first().map(|account| customer::customer_number(account.id.get()));
         let urls = [
             customer.map(|customer| format!("/console/customers/{customer}")),
-            self.loan.map(|loan| format!("/console/loans/{}", id(loan))),
-            self.transfer.map(|transfer| format!("/console/transfers/{}", id(transfer.id.get()))),
+            self.loan.map(|loan| format!("/console/loans/{}", format_id(loan))),
+            self.transfer.map(|transfer| format!("/console/transfers/{}", format_id(transfer.id.get()))),
         ];
         let mut urls = urls.into_iter().flatten();
         let first = urls.next()?;
@@ -259,11 +259,11 @@ fn results(session: &Session, found: &SearchResults) -> Markup {
 }
 
 fn account_row(account: &Account) -> Vec<Markup> {
-    let customer = customer::of(account.id.get());
+    let customer = customer::customer_number(account.id.get());
     vec![
         show::customer(customer),
         show::account_link(account.id),
-        html! { (balance(account)) },
+        html! { (format_balance(account)) },
         html! { (currency(account.ledger.get())) },
     ]
 }

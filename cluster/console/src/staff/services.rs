@@ -21,8 +21,8 @@ use fen_payments::ledger::LedgerError;
 use fen_payments::run::RunError;
 use fen_payments::run_at_low_priority;
 use fen_payments::uploads::Uploads;
-use fen_workflows::customer::{self, Unsettled};
-use fen_workflows::files::{FilesError, PaymentFiles};
+use fen_workflows::customer::{self, UnsettledObligation};
+use fen_workflows::files::{PaymentFiles, PaymentFilesError};
 use fen_workflows::order::new_id;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -68,22 +68,22 @@ impl From<DocumentError> for ServiceError {
     }
 }
 
-impl From<FilesError> for ServiceError {
-    fn from(error: FilesError) -> Self {
+impl From<PaymentFilesError> for ServiceError {
+    fn from(error: PaymentFilesError) -> Self {
         let code = match &error {
-            FilesError::Unknown => ErrorCode::NotFound,
-            FilesError::Books(LedgerError::Rejected(rejected))
-            | FilesError::Stopped(RunError::Ledger(LedgerError::Rejected(rejected))) => rejected.code,
-            FilesError::Store(FileStoreError::Io(_, cause))
+            PaymentFilesError::Unknown => ErrorCode::NotFound,
+            PaymentFilesError::Books(LedgerError::Rejected(rejected))
+            | PaymentFilesError::Stopped(RunError::Ledger(LedgerError::Rejected(rejected))) => rejected.code,
+            PaymentFilesError::Store(FileStoreError::Io(_, cause))
                 if cause.kind() == std::io::ErrorKind::StorageFull =>
             {
                 ErrorCode::DiskFull
             }
-            FilesError::Books(_) | FilesError::Stopped(_) => ErrorCode::Unavailable,
-            FilesError::Store(_)
-            | FilesError::Repeats(_)
-            | FilesError::Rejected(_)
-            | FilesError::Write(_) => ErrorCode::InvalidRequest,
+            PaymentFilesError::Books(_) | PaymentFilesError::Stopped(_) => ErrorCode::Unavailable,
+            PaymentFilesError::Store(_)
+            | PaymentFilesError::Repeats(_)
+            | PaymentFilesError::Rejected(_)
+            | PaymentFilesError::Write(_) => ErrorCode::InvalidRequest,
         };
         Self { code, message: error.to_string() }
     }
@@ -139,11 +139,12 @@ impl Services {
     /// Erases a customer who has no balance and no open loan. Returns the nodes that have not erased them yet.
     pub fn erase_customer(&self, number: u64) -> Result<Vec<String>, ServiceError> {
         let books = &*self.user.books;
-        let obstacle = match customer::unsettled(books, &customer::accounts(books, number)?)? {
-            Some(Unsettled::Account(account)) => {
+        let obstacle = match customer::first_unsettled_obligation(books, &customer::accounts(books, number)?)?
+        {
+            Some(UnsettledObligation::Account(account)) => {
                 format!("account {account} has a balance or pending transfers")
             }
-            Some(Unsettled::Loan(loan)) => format!("loan {loan} is not repaid"),
+            Some(UnsettledObligation::Loan(loan)) => format!("loan {loan} is not repaid"),
             None => {
                 let file = self.user.customers.as_deref();
                 return Ok(file
@@ -196,7 +197,7 @@ impl Services {
 
     /// Returns all payment files, newest first.
     pub fn files(&self) -> Result<Vec<BatchEntry>, ServiceError> {
-        Ok(self.payment_files()?.all()?)
+        Ok(self.payment_files()?.list_files()?)
     }
 
     /// Returns a payment file by its key.
@@ -222,7 +223,12 @@ impl Services {
             let path = uploads
                 .store(name, content)
                 .map_err(|error| FileStoreError::Io(uploads.path(name), error))?;
-            PaymentFiles::new(books, directory).register(&path, &rules, (by, message_id), duplicates)
+            PaymentFiles::new(books, directory).submit_with_findings(
+                &path,
+                &rules,
+                (by, message_id),
+                duplicates,
+            )
         });
         // If this fails, the periodic cleanup removes the upload.
         drop(uploads.remove(name));
@@ -265,7 +271,7 @@ impl Services {
         let executed = run_at_low_priority(|| {
             let _execution = EXECUTION.lock().unwrap_or_else(PoisonError::into_inner);
             let files = PaymentFiles::new(&*connection, directory);
-            files.resume(&files.reload(entry)?)?;
+            files.execute_due_items(&files.reload(entry)?)?;
             files.reload(entry)
         });
         Ok(executed?)

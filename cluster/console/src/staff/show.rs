@@ -13,10 +13,10 @@ use fen_book::{AccountId, BusinessDate, Transfer, TransferFlags};
 use fen_terms::Day;
 use fen_terms::shown::currency;
 use fen_workflows::customer;
-pub(super) use fen_workflows::formatting::money_in as money;
-use fen_workflows::formatting::{balance, has_user_id, id, parse_id};
+pub(super) use fen_workflows::formatting::format_money as money;
+use fen_workflows::formatting::{format_balance, format_id, has_user_id, parse_id};
 use fen_workflows::interbank;
-use fen_workflows::language::term;
+use fen_workflows::language::localize_term;
 use fen_workflows::loan::LoanResponse;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
@@ -69,7 +69,7 @@ pub(super) fn name(account: u128) -> String {
     if customer > 0 && (1..=SHORT_SUFFIX_MAX).contains(&suffix) {
         format!("{customer}/{suffix}")
     } else {
-        id(account)
+        format_id(account)
     }
 }
 
@@ -93,7 +93,7 @@ pub(super) fn link(to: &str, label: &str) -> Markup {
 
 /// Renders an account with its holder's name, or the role of a control account.
 pub(super) fn account(account: AccountId) -> Markup {
-    let holder = customer::of(account.get());
+    let holder = customer::customer_number(account.get());
     let is_customer_account =
         fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
     html! {
@@ -108,7 +108,7 @@ pub(super) async fn account_summary(session: &Session, number: u128) -> Markup {
     let found =
         session.query(move |connection| connection.account(AccountId::new(number))).await.ok().flatten();
     html! { @if let Some(found) = found {
-        p { (account(found.id)) ": " (session.messages().staff.balance) " " b { (balance(&found)) " " (currency(found.ledger.get())) } }
+        p { (account(found.id)) ": " (session.messages().staff.balance) " " b { (format_balance(&found)) " " (currency(found.ledger.get())) } }
     } }
 }
 
@@ -118,7 +118,8 @@ pub(super) fn with_names(message: &str) -> Markup {
     let tokens: Vec<&str> = message.split(' ').collect();
     let customer_at = |index: usize| {
         let before = index.checked_sub(1).map(|before| tokens[before]);
-        let number = read(tokens[index].trim_end_matches([',', ';', ':', '.'])).map(customer::of).ok();
+        let number =
+            read(tokens[index].trim_end_matches([',', ';', ':', '.'])).map(customer::customer_number).ok();
         number.filter(|number| matches!(before, Some("account" | "customer")) && *number != u64::MAX)
     };
     html! {
@@ -134,7 +135,7 @@ pub(super) fn with_names(message: &str) -> Markup {
 pub(super) fn account_link(account: AccountId) -> Markup {
     match fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)) {
         Some(role) => html! { (display_term(role)) },
-        None => link(&format!("/console/accounts/{}", id(account.get())), &name(account.get())),
+        None => link(&format!("/console/accounts/{}", format_id(account.get())), &name(account.get())),
     }
 }
 
@@ -144,7 +145,7 @@ pub(super) fn customer(number: u64) -> Markup {
 }
 
 pub(super) fn loan(loan: u128) -> Markup {
-    link(&format!("/console/loans/{}", id(loan)), &id(loan))
+    link(&format!("/console/loans/{}", format_id(loan)), &format_id(loan))
 }
 
 /// Returns a loan product's name, or its number if the bank has not named it.
@@ -194,7 +195,7 @@ pub(super) fn unavailable_section(error: &Error) -> Markup {
 
 /// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
 pub(super) fn transfer(transfer: &Transfer) -> Markup {
-    let name = id(transfer.id.get());
+    let name = format_id(transfer.id.get());
     // Long ids are not useful to display.
     let strings = &MessageCatalog::current().staff;
     let short = if name.len() > 20 { strings.details } else { &name };
@@ -247,7 +248,7 @@ pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnO
 
 /// Translates a ledger term for display: `special_mention` becomes `special mention` or `关注`.
 pub(super) fn display_term(name: &str) -> String {
-    term(MessageCatalog::current().language, name)
+    localize_term(MessageCatalog::current().language, name)
 }
 
 /// Formats a loan's price, such as `12 % a year; annualised cost 12.68 %`. Empty if the loan has no rate.
@@ -266,8 +267,8 @@ pub(super) fn price(loan: &LoanResponse) -> String {
 
 /// Describes a card payment or a payment with another bank. The latter links to its page, if the address is known.
 fn describe_external(transfer: &Transfer) -> Option<Markup> {
-    let Some((name, payment)) = interbank::interbank_payment(transfer) else {
-        return interbank::card_payment(transfer).map(|name| html! { (display_term(name)) });
+    let Some((name, payment)) = interbank::describe_interbank_payment(transfer) else {
+        return interbank::describe_card_payment(transfer).map(|name| html! { (display_term(name)) });
     };
     let (text, settings) = (format!("{} {payment}", display_term(name)), BankSettings::current());
     let linked = settings.interbank_url().map(|url| link(&format!("{url}/payments/{payment}"), &text));
@@ -279,7 +280,7 @@ fn describe_external(transfer: &Transfer) -> Option<Markup> {
 pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff);
     let reservation =
-        link(&format!("/console/transfers/{}", id(transfer.pending_id.get())), strings.reservation);
+        link(&format!("/console/transfers/{}", format_id(transfer.pending_id.get())), strings.reservation);
     let external = describe_external(transfer);
     if flags.contains(TransferFlags::PENDING) {
         html! { (strings.reserved) @if let Some(external) = external { ": " (external) } }
@@ -302,7 +303,7 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
             [transfer.debit_account_id, transfer.credit_account_id].into_iter().find_map(component);
         html! { (display_term(posting)) @if let Some(paid_component) = paid_component { ": " (paid_component) } }
     } else if let Some(event) = fen_ledger::receivable_posting(transfer) {
-        html! { (strings.receivable) " " (id(transfer.user_data_128)) " " (display_term(event)) }
+        html! { (strings.receivable) " " (format_id(transfer.user_data_128)) " " (display_term(event)) }
     } else {
         html! { (strings.payment) @if transfer.code.get() != 1 { ", " (strings.code) " " (transfer.code) } }
     }

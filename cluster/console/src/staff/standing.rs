@@ -16,8 +16,8 @@ use fen_book::payment_files::{Instruction, Which};
 use fen_payments::uploads::Uploads;
 use fen_terms::shown::currency;
 use fen_terms::{Day, Period, PeriodUnit};
-use fen_workflows::files::{FilesError, Recurrence};
-use fen_workflows::formatting::{format_input, id};
+use fen_workflows::files::{PaymentFilesError, Recurrence};
+use fen_workflows::formatting::{format_id, format_input};
 use fen_workflows::order::short_number;
 use maud::{Markup, html};
 use serde_json::json;
@@ -83,7 +83,8 @@ pub(super) fn instructions_table(session: &Session, instructions: &[Instruction]
             (user_field(session))
             button.plain { (labels.cancel) }
         };
-        let action = format!("/console/accounts/{}/standing/cancel", id(instruction.debit_account_id.get()));
+        let action =
+            format!("/console/accounts/{}/standing/cancel", format_id(instruction.debit_account_id.get()));
         vec![
             show::party(instruction.credit_account_id),
             html! { (amount.unwrap_or_default()) },
@@ -134,7 +135,7 @@ fn item(posted: &PostedForm, from: u128, to: u128) -> Result<(String, Recurrence
 pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().people);
     let (from, name) = (path_id(&account)?, posted.id()?);
-    let back_url = format!("/console/accounts/{}", id(from));
+    let back_url = format!("/console/accounts/{}", format_id(from));
     let parsed = payee::resolve(&posted).await?.and_then(|to| Ok((to, item(&posted, from, to)?)));
     let reject = async |invalid: &FormError| {
         let ledger = posted.number("ledger").unwrap_or(0);
@@ -155,7 +156,7 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
     let result = with_payment_files(session, directory, move |bank| {
         let path = uploads.store(name, text.as_bytes());
         let path = path.map_err(|error| {
-            FilesError::Store(fen_payments::file_store::FileStoreError::Io(uploads.path(name), error))
+            PaymentFilesError::Store(fen_payments::file_store::FileStoreError::Io(uploads.path(name), error))
         })?;
         let result = bank.create_standing(&path, &import_rules, &recurring);
         // If removal fails, the upload is cleaned up later.
@@ -184,7 +185,7 @@ pub(super) async fn cancel(Path(account): Path<String>, posted: PostedForm) -> P
         (posted.text("name").to_owned(), acting_user(&posted), files::directory(session)?);
     let cancelled =
         with_payment_files(session, directory, move |bank| bank.cancel_standing(&name, &by)).await?;
-    let back_url = format!("/console/accounts/{}", id(path_id(&account)?));
+    let back_url = format!("/console/accounts/{}", format_id(path_id(&account)?));
     match cancelled {
         Ok(_) => Ok(redirect_with_flash(session, &back_url, labels.standing_cancelled)),
         Err(error) => Ok(rejected(

@@ -22,7 +22,7 @@ use fen_access::role::Permission;
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
 use fen_customers::text_key;
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
 use maud::{Markup, html};
@@ -57,7 +57,8 @@ impl PaymentInput {
         let labels = &MessageCatalog::current().staff;
         let account = |number: u128, field: &str| -> Result<fen_book::Account, ActionError> {
             let found = connection.account(AccountId::new(number))?;
-            Ok(found.ok_or_else(|| FormError::of(field, fill!(labels.no_account, account = id(number))))?)
+            Ok(found
+                .ok_or_else(|| FormError::of(field, fill!(labels.no_account, account = format_id(number))))?)
         };
         let ledger = account(self.from, "from")?.ledger;
         if account(self.to, "to")?.ledger != ledger {
@@ -73,10 +74,10 @@ impl PaymentInput {
             reference: self.reference,
         };
         let transfer = match self.reservation_timeout {
-            None => payment.pay(),
-            Some(seconds) => payment.reserve(seconds)?,
+            None => payment.to_transfer(),
+            Some(seconds) => payment.to_pending_transfer(seconds)?,
         };
-        Ok((payment, check_outcome(order::pay(connection, &[transfer])?)?))
+        Ok((payment, check_outcome(order::post_transfers(connection, &[transfer])?)?))
     }
 }
 
@@ -178,7 +179,7 @@ async fn respond(
                 from = show::name(payment.from),
                 to = show::name(payment.to)
             );
-            let to = format!("/console/transfers/{}", id(payment.id));
+            let to = format!("/console/transfers/{}", format_id(payment.id));
             Ok(redirect_with_flash(&posted.session, &to, &confirmation_message(&outcome, &text)))
         }
         Err(invalid) => {
@@ -260,9 +261,9 @@ async fn details(session: &Session, transfer: &Transfer) -> Markup {
     html! {
         (items(&rows))
         p.quiet {
-            (labels.id) " " (id(transfer.id.get())) ", " (format_timestamp(transfer.timestamp.get()))
+            (labels.id) " " (format_id(transfer.id.get())) ", " (format_timestamp(transfer.timestamp.get()))
             @if reference != 0 && fen_ledger::loan_posting(transfer).is_none() {
-                ", " (labels.reference) " " (show::link(&format!("/console/search?q={}", id(reference)), &id(reference)))
+                ", " (labels.reference) " " (show::link(&format!("/console/search?q={}", format_id(reference)), &format_id(reference)))
             }
         }
     }
@@ -276,7 +277,7 @@ fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
     if !is_plain || !session.may(Permission::Pay) {
         return html! {};
     }
-    let action = format!("/console/transfers/{}/reverse", id(transfer.id.get()));
+    let action = format!("/console/transfers/{}/reverse", format_id(transfer.id.get()));
     let form = layout::form(session, &action, &html! { button.grave { (labels.reverse_confirm) } });
     layout::confirmation(labels.reverse, &form)
 }
@@ -285,7 +286,8 @@ fn reservation(connection: &dyn Connection, number: u128) -> Result<Transfer, Ac
     let found = connection.transfer(TransferId::new(number))?;
     let found = found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING));
     let labels = &MessageCatalog::current().staff;
-    Ok(found.ok_or_else(|| FormError::of("", fill!(labels.no_reservation, reservation = id(number))))?)
+    Ok(found
+        .ok_or_else(|| FormError::of("", fill!(labels.no_reservation, reservation = format_id(number))))?)
 }
 
 pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> PageResult {
@@ -298,8 +300,8 @@ pub(super) async fn post(Path(raw_id): Path<String>, posted: PostedForm) -> Page
             "" => reserved.amount.get(),
             text => forms::amount(text, "amount", ledger)?,
         };
-        let (paid, posting) = payment::post(number, minor);
-        let outcome = check_outcome(order::pay(connection, &[posting])?)?;
+        let (paid, posting) = payment::build_post_transfer(number, minor);
+        let outcome = check_outcome(order::post_transfers(connection, &[posting])?)?;
         let released = reserved.amount.get().saturating_sub(minor);
         let from = show::name(reserved.debit_account_id.get());
         let to = show::name(reserved.credit_account_id.get());
@@ -318,8 +320,8 @@ pub(super) async fn release(Path(raw_id): Path<String>, posted: PostedForm) -> P
     let number = path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let reserved = reservation(connection, number)?;
-        let (_, release) = payment::release(number);
-        let outcome = check_outcome(order::pay(connection, &[release])?)?;
+        let (_, release) = payment::build_void_transfer(number);
+        let outcome = check_outcome(order::post_transfers(connection, &[release])?)?;
         let formatted_amount = show::money(reserved.ledger.get(), reserved.amount.get());
         let confirmation = fill!(
             labels.released_of,
@@ -336,7 +338,8 @@ pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> P
     let number = path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
         let paid = connection.transfer(TransferId::new(number))?;
-        let paid = paid.ok_or_else(|| FormError::of("", fill!(labels.no_payment, payment = id(number))))?;
+        let paid =
+            paid.ok_or_else(|| FormError::of("", fill!(labels.no_payment, payment = format_id(number))))?;
         let (reversal, outcome) = payment::reverse_operation_of(connection, &paid)?;
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
@@ -358,9 +361,11 @@ fn respond_with_result(
 ) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
     match result {
-        Ok((number, confirmation)) => {
-            Ok(redirect_with_flash(session, &format!("/console/transfers/{}", id(number)), &confirmation))
-        }
+        Ok((number, confirmation)) => Ok(redirect_with_flash(
+            session,
+            &format!("/console/transfers/{}", format_id(number)),
+            &confirmation,
+        )),
         Err(invalid) => {
             let back_url = format!("/console/transfers/{raw_id}");
             Ok(rejected(session, labels.not_done, &back_url, &invalid, &html! {}))

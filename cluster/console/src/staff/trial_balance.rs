@@ -14,13 +14,13 @@ use fen_accounting::BalanceSource;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
-use fen_json::report::sums;
+use fen_json::report::totals_by_ledger;
 use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::search::Bounds;
 use fen_ledger::{AccountSearch, BusinessDate, Direction, Period, StatementQuery, Total};
 use fen_terms::Day;
 use fen_terms::shown::{count, currency, unsigned_money};
-use fen_workflows::formatting::{id, total};
+use fen_workflows::formatting::{format_id, format_total};
 use maud::{Markup, html};
 
 /// Accounts per page. Each one requires a balance lookup.
@@ -83,7 +83,7 @@ fn code_name(labels: &Staff, code: u16) -> String {
 }
 
 fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
-    let sums = sums(lines);
+    let sums = totals_by_ledger(lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     let (tone, summary) = if is_balanced {
         (Severity::Success, labels.balanced)
@@ -105,7 +105,7 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
             (None, Some(role)) => show::display_term(role.name()),
             (None, None) => code_name(labels, line.code),
         };
-        let sum = |sum: Total| show::link(&to, &total(line.ledger, sum));
+        let sum = |sum: Total| show::link(&to, &format_total(line.ledger, sum));
         vec![
             show::link(&to, &name),
             html! { (count(line.accounts)) },
@@ -127,10 +127,10 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
             @let column_total = |column: fn(&TrialBalanceLine) -> Total| {
                 let mut sum = Total::default();
                 lines.iter().filter(|line| line.ledger == *ledger).for_each(|line| sum.include(column(line)));
-                html! { b { (total(*ledger, sum)) } }
+                html! { b { (format_total(*ledger, sum)) } }
             };
-            @let sum = vec![html! { b { (labels.total) } }, html! {}, html! { b { (total(*ledger, *debits)) } },
-                html! { b { (total(*ledger, *credits)) } }, column_total(|line| line.debit_balances),
+            @let sum = vec![html! { b { (labels.total) } }, html! {}, html! { b { (format_total(*ledger, *debits)) } },
+                html! { b { (format_total(*ledger, *credits)) } }, column_total(|line| line.debit_balances),
                 column_total(|line| line.credit_balances)];
             (table(&columns, &ledger_rows.chain([sum]).collect::<Vec<_>>()))
         }
@@ -205,7 +205,7 @@ pub(super) async fn line(
         TableColumn::Number(labels.balance),
     ];
     let row = |(account, balances): &(Account, Option<Balances>)| {
-        let name = id(account.id.get());
+        let name = format_id(account.id.get());
         let account_name = || show::name(account.id.get());
         let label = fen_ledger::control_role(account.id).map_or_else(account_name, show::display_term);
         let link = show::link(&format!("/console/accounts/{name}?to={day}"), &label);

@@ -12,7 +12,10 @@ use std::io;
 
 impl DirectoryMachine {
     /// Applies the change if it carries entries replicated from the primary site.
-    pub(super) fn follow(&mut self, change: &DirectoryChange) -> io::Result<Option<MachineResponse>> {
+    pub(super) fn apply_if_from_primary(
+        &mut self,
+        change: &DirectoryChange,
+    ) -> io::Result<Option<MachineResponse>> {
         let DirectoryChange::Site(site) = change else { return Ok(None) };
         let SiteChange::Followed { after, places, reached, entries } = &**site else { return Ok(None) };
         let applied_index = self.directory.standby.as_ref().and_then(|standby| standby.places.get(&0));

@@ -41,7 +41,7 @@ fn placements(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
 }
 
 /// Returns the number of a shard's replicas in each of its zones.
-fn per_zone(placement: &ClusterPlacement, shard: &PlacedShard) -> Vec<usize> {
+fn replicas_per_zone(placement: &ClusterPlacement, shard: &PlacedShard) -> Vec<usize> {
     let mut zones: Vec<_> = shard.replicas.iter().map(|node| &placement.nodes[node].zone).collect();
     zones.sort_unstable();
     zones.chunk_by(|left, right| left == right).map(<[_]>::len).collect()
@@ -63,7 +63,8 @@ fn converge(mut placement: ClusterPlacement, successor: usize) -> ClusterPlaceme
         assert!(before.leader.is_some() && before.replicas.contains(&planned.from));
         assert!(after.replicas.contains(&after.leader.unwrap()));
         assert_eq!(after.replicas.iter().collect::<BTreeSet<_>>().len(), before.replicas.len());
-        let (zones_before, zones_after) = (per_zone(&placement, &before), per_zone(&placement, &after));
+        let (zones_before, zones_after) =
+            (replicas_per_zone(&placement, &before), replicas_per_zone(&placement, &after));
         assert!(zones_after.len() >= zones_before.len(), "{planned} reduces the number of zones");
         assert!(zones_after.iter().max() <= zones_before.iter().max(), "{planned} crowds a zone");
         assert!(!before.is_pinned || placement.nodes[&planned.from].state == NodeState::Lost);
@@ -75,7 +76,7 @@ fn converge(mut placement: ClusterPlacement, successor: usize) -> ClusterPlaceme
 }
 
 /// Returns the difference between the highest and the lowest count among the nodes.
-fn spread(nodes: impl Iterator<Item = u64>, count: impl Fn(u64) -> usize) -> usize {
+fn node_count_imbalance(nodes: impl Iterator<Item = u64>, count: impl Fn(u64) -> usize) -> usize {
     let counts: Vec<usize> = nodes.map(count).collect();
     counts.iter().max().unwrap() - counts.iter().min().unwrap()
 }
@@ -93,15 +94,15 @@ proptest! {
         let end = converge(placement, successor);
         let zones: BTreeSet<_> = end.nodes.values().map(|node| &node.zone).collect();
         for shard in &end.shards {
-            prop_assert_eq!(per_zone(&end, shard).len(), zones.len().min(shard.replicas.len()));
+            prop_assert_eq!(replicas_per_zone(&end, shard).len(), zones.len().min(shard.replicas.len()));
         }
         let replicas = |node| end.shards.iter().filter(|shard| shard.replicas.contains(&node)).count();
         for zone in &zones {
             let nodes = end.nodes.iter().filter(|(_, node)| node.zone == **zone).map(|(id, _)| *id);
-            prop_assert!(spread(nodes, replicas) <= 1);
+            prop_assert!(node_count_imbalance(nodes, replicas) <= 1);
         }
         let leaders = |node| end.shards.iter().filter(|shard| shard.leader == Some(node)).count();
-        prop_assert!(zones.len() > 1 || spread(end.nodes.keys().copied(), leaders) <= 1);
+        prop_assert!(zones.len() > 1 || node_count_imbalance(end.nodes.keys().copied(), leaders) <= 1);
     }
 }
 

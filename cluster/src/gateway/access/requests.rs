@@ -1,15 +1,15 @@
 //! Serves the access control API: grants, proposals, the audit trail, login links and certificate revocation.
 
 use crate::error::ServeError;
-use crate::gateway::{Call, Gateway, status};
+use crate::gateway::{CallContext, Gateway, to_grpc_status};
 use crate::node::access::forbidden;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::proposal::Proposal;
-use fen_access::request::{AccessReply, Request as AccessRequest};
+use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
 use fen_access::role::Permission;
-use fen_access::{AccessChange, Mode, Operation, Principal, Rejection, Role};
+use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal, Role};
 use fen_api::wire;
 use fen_book::Behaviour;
 use fen_net::{CertificateId, newest_crls, revoked_certificates};
@@ -18,11 +18,15 @@ use tonic::{Response, Status};
 /// The maximum number of certificates from one revocation list that the audit stream names.
 const AUDITED_REVOCATIONS_MAX: usize = 20;
 /// The maximum number of audit stream lines per response.
-const LINES_MAX: usize = 10_000;
+const AUDIT_LINES_PER_RESPONSE_MAX: usize = 10_000;
 
 /// Caps a query's limit at the maximum lines per response.
 fn cap_limit(query: AuditQuery) -> AuditQuery {
-    let limit = if query.limit == 0 { LINES_MAX } else { query.limit.min(LINES_MAX) };
+    let limit = if query.limit == 0 {
+        AUDIT_LINES_PER_RESPONSE_MAX
+    } else {
+        query.limit.min(AUDIT_LINES_PER_RESPONSE_MAX)
+    };
     AuditQuery { limit, ..query }
 }
 
@@ -34,11 +38,11 @@ impl Gateway {
     pub(in crate::gateway) async fn access(
         &self,
         json: &str,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<Response<wire::AccessReply>, Status> {
         let request: AccessRequest = serde_json::from_str(json)
             .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
-        let reply = self.execute_access(request, call).await.map_err(status)?;
+        let reply = self.execute_access(request, call).await.map_err(to_grpc_status)?;
         let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
         Ok(Response::new(wire::AccessReply { json }))
     }
@@ -47,7 +51,7 @@ impl Gateway {
     pub(in crate::gateway) async fn execute_access(
         &self,
         request: AccessRequest,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let is_personal = matches!(request, AccessRequest::Customers(_));
         Box::pin(self.handle_access(request, call)).await.inspect_err(|error| {
@@ -63,11 +67,16 @@ impl Gateway {
         })
     }
 
-    async fn handle_access(&self, request: AccessRequest, call: &Call) -> Result<AccessReply, ServeError> {
+    async fn handle_access(
+        &self,
+        request: AccessRequest,
+        call: &CallContext,
+    ) -> Result<AccessReply, ServeError> {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.clone());
-        let require_principal =
-            |operation| principal.clone().ok_or_else(|| forbidden(Rejection::Unauthenticated { operation }));
+        let require_principal = |operation| {
+            principal.clone().ok_or_else(|| forbidden(AccessDenial::Unauthenticated { operation }))
+        };
         match request {
             AccessRequest::List => {
                 self.authorize_current(Operation::ReadAccess)?;
@@ -92,7 +101,9 @@ impl Gateway {
                 Ok(AccessReply::AuditOfAll { lines, silent: unresponsive })
             }
             AccessRequest::Link => self.console_link(caller.as_deref()),
-            AccessRequest::Customers(request) => Box::pin(self.customers(request, call)).await,
+            AccessRequest::Customers(request) => {
+                Box::pin(self.execute_customer_json_request(request, call)).await
+            }
             AccessRequest::AskedBy(ids) => {
                 self.authorize_current(Operation::ReadTransfers)?;
                 Ok(AccessReply::AskedBy(self.transfer_initiators(&parse_ids(&ids)?, call).await?))
@@ -110,7 +121,7 @@ impl Gateway {
                 Self::set_audit_subject(|| "which certificates are revoked".to_owned());
                 self.authorize_current(Operation::RevokeCertificates)?;
                 let directory = self.context.router.latest_directory(call.deadline).await?;
-                Ok(AccessReply::Revoked { lists: directory.access.revoked().to_owned() })
+                Ok(AccessReply::Revoked { lists: directory.access.revocation_lists_pem().to_owned() })
             }
             AccessRequest::Close => {
                 self.authorize_current(Operation::CloseAccess)?;
@@ -148,10 +159,10 @@ impl Gateway {
         let directory = self.context.router.directory();
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
-        let permissions = principal.and_then(|principal| directory.access.holders().get(principal));
+        let permissions = principal.and_then(|principal| directory.access.permission_table().get(principal));
         let may_read_customers =
             permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
-        if directory.access.mode() != Mode::Closed || may_read_customers {
+        if directory.access.mode() != EnforcementMode::Closed || may_read_customers {
             return;
         }
         for line in lines {
@@ -191,7 +202,7 @@ impl Gateway {
         &self,
         command: AccessCommand,
         caller: Option<&Caller>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let content = serde_json::to_string(&command).map_err(forbidden)?;
         if let Some(caller) = caller {
@@ -205,11 +216,11 @@ impl Gateway {
             self.directory_supporting(Behaviour::since(Behaviour::supports_extended_grants), call).await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
-        let is_enforced =
-            self.context.router.latest_directory(call.deadline).await?.access.mode() == Mode::Closed;
+        let is_enforced = self.context.router.latest_directory(call.deadline).await?.access.mode()
+            == EnforcementMode::Closed;
         if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
-            self.propose(
+            self.propose_for_approval(
                 Some(caller),
                 "grants are in force, and change by two security officers",
                 proposal,
@@ -234,7 +245,7 @@ impl Gateway {
         &self,
         lists: &str,
         by: Option<Principal>,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let credentials = self.context.health.credentials();
         let credentials = credentials
@@ -249,7 +260,7 @@ impl Gateway {
         }
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let (before, given) =
-            (directory.access.revoked().to_owned(), newest_crls(lists).map_err(to_rejection)?);
+            (directory.access.revocation_lists_pem().to_owned(), newest_crls(lists).map_err(to_rejection)?);
         let merged = newest_crls(&format!("{before}\n{given}")).map_err(to_rejection)?;
         let parse = |lists: &str| revoked_certificates(lists).map_err(to_rejection);
         let (earlier, requested, later) = (parse(&before)?, parse(&given)?, parse(&merged)?);

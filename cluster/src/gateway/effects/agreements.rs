@@ -1,7 +1,7 @@
 //! Effects of changes to account agreements: spending rules, holds, dormant accounts, closed periods and
 //! receivables.
 
-use super::{VisibleState, account_label, format_amount};
+use super::{VisibleAccountsAndLoans, account_label, format_amount};
 use crate::gateway::microfinance::describe_change;
 use fen_access::request::ProposalEffect;
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
@@ -59,7 +59,7 @@ fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
     above.into_iter().chain(below).collect::<Vec<_>>().join(", ")
 }
 
-impl VisibleState {
+impl VisibleAccountsAndLoans {
     /// Describes an account's current spending rule.
     fn describe_current_rule(&self, account: u128, ledger: u32) -> String {
         let rule = self.rules.get(&account).filter(|rule| !rule["spent"].is_null());
@@ -158,7 +158,7 @@ impl VisibleState {
                 let price = signed(*price);
                 let changes =
                     [(assignment.from.get(), price), (assignment.to.get(), price.saturating_neg())].into();
-                effects.extend(self.balances(&changes));
+                effects.extend(self.balance_effects(&changes));
                 effects
             }
             _ => Vec::new(),

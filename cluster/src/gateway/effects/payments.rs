@@ -1,7 +1,7 @@
 //! Effects of payments, including posts that take their accounts and amount from a reservation.
 
-use super::{VisibleState, account_label};
-use crate::command_subjects::records;
+use super::{VisibleAccountsAndLoans, account_label};
+use crate::command_subjects::iter_packed_records;
 use crate::directory::command_content::DESCRIBED_EVENTS_MAX;
 use fen_access::request::ProposalEffect;
 use fen_book::{Amount, LedgerCode, Transfer, TransferFlags};
@@ -28,7 +28,7 @@ pub(super) fn describe_reservation(reservation: &Transfer, chain: &[(LedgerCode,
     format!("reservation {} is {amount} {}{totals}", reservation.id, describe_parties(reservation))
 }
 
-impl VisibleState {
+impl VisibleAccountsAndLoans {
     /// Returns the payment that a transfer makes. A void makes none, and neither does the post of a reservation
     /// that is unknown or was counted earlier in the same command.
     fn payment_of(&self, transfer: Transfer) -> Option<Transfer> {
@@ -49,7 +49,7 @@ impl VisibleState {
     /// Returns the balances that packed transfers change, and each payment that the proposal's text omits.
     pub(super) fn payment_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
         let (mut changes, mut omitted) = (BTreeMap::new(), Vec::new());
-        for (index, transfer) in records::<Transfer>(bytes).enumerate() {
+        for (index, transfer) in iter_packed_records::<Transfer>(bytes).enumerate() {
             let Some(payment) = self.payment_of(transfer) else { continue };
             let (from, to) = (payment.debit_account_id.get(), payment.credit_account_id.get());
             let mut amount = i128::try_from(payment.amount.get()).unwrap_or(i128::MAX);
@@ -71,7 +71,7 @@ impl VisibleState {
                 });
             }
         }
-        omitted.extend(self.balances(&changes));
+        omitted.extend(self.balance_effects(&changes));
         omitted
     }
 }

@@ -5,7 +5,7 @@ use crate::directory::Directory;
 use crate::gateway::Gateway;
 use fen_access::access::AccessCommand;
 use fen_access::request::ProposalEffect;
-use fen_access::{Access, Principal, Role, Scope};
+use fen_access::{AccessControl, Principal, Role, Scope};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::Product;
 use fen_json::product_reply::ProductResponse;
@@ -73,7 +73,10 @@ pub(super) fn deposit_product_effects(
 }
 
 /// Returns a principal's roles before and after a grant or revocation.
-pub(in crate::gateway) fn effects_of_grant(access: &Access, command: &AccessCommand) -> Vec<ProposalEffect> {
+pub(in crate::gateway) fn effects_of_grant(
+    access: &AccessControl,
+    command: &AccessCommand,
+) -> Vec<ProposalEffect> {
     let (AccessCommand::Grant { principal, .. } | AccessCommand::Revoke { principal, .. }) = command;
     let held: Vec<(Role, &Scope)> = roles_of(access, principal);
     let describe = |roles: &[(Role, &Scope)]| {
@@ -97,7 +100,7 @@ pub(in crate::gateway) fn effects_of_grant(access: &Access, command: &AccessComm
     }]
 }
 
-fn roles_of<'a>(access: &'a Access, principal: &Principal) -> Vec<(Role, &'a Scope)> {
+fn roles_of<'a>(access: &'a AccessControl, principal: &Principal) -> Vec<(Role, &'a Scope)> {
     let held =
         access.grants().iter().filter(|grant| grant.revoked_at.is_none() && grant.principal == *principal);
     held.map(|grant| (grant.role, &grant.scope)).collect()

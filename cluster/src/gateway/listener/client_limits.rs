@@ -22,19 +22,19 @@ use tonic::Status;
 /// Tracks all connected clients by address.
 #[derive(Clone)]
 pub(super) struct ClientLimiter {
-    limits: Arc<RwLock<Limits>>,
+    limits: Arc<RwLock<PerAddressLimits>>,
     clients: Arc<Mutex<HashMap<IpAddr, Arc<ClientUsage>>>>,
 }
 
 /// See [`ClientLimits`].
 #[derive(Clone, Copy)]
-struct Limits {
+struct PerAddressLimits {
     connections_max: usize,
     unfinished_mb: usize,
     request_seconds: u64,
 }
 
-impl Limits {
+impl PerAddressLimits {
     fn of(limits: &ClientLimits) -> Self {
         let ClientLimits { connections_max, unfinished_mb, request_seconds, .. } = *limits;
         Self { connections_max, unfinished_mb, request_seconds }
@@ -64,16 +64,16 @@ fn client_key(address: IpAddr) -> IpAddr {
 
 impl ClientLimiter {
     pub(super) fn new(limits: &ClientLimits) -> Self {
-        Self { limits: Arc::new(RwLock::new(Limits::of(limits))), clients: Arc::default() }
+        Self { limits: Arc::new(RwLock::new(PerAddressLimits::of(limits))), clients: Arc::default() }
     }
 
-    fn limits(&self) -> Limits {
+    fn limits(&self) -> PerAddressLimits {
         *self.limits.read().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Applies new limits. Existing connections are not closed.
     pub(super) fn set_limits(&self, limits: &ClientLimits) {
-        *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Limits::of(limits);
+        *self.limits.write().unwrap_or_else(PoisonError::into_inner) = PerAddressLimits::of(limits);
     }
 
     /// Admits a connection, unless its address has reached the limit.
@@ -116,7 +116,7 @@ impl<B> LimitedBody<B> {
     }
 
     /// Accounts for received bytes.
-    fn hold(&mut self, bytes: usize) -> Result<(), Status> {
+    fn reserve_received_bytes(&mut self, bytes: usize) -> Result<(), Status> {
         self.held_bytes += bytes;
         let total_bytes = self.permit.client.unfinished_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let limit = self.permit.limiter.limits().unfinished_mb;
@@ -162,7 +162,8 @@ where
     ) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
         match Pin::new(&mut self.body).poll_frame(context) {
             Poll::Ready(Some(Ok(frame))) => {
-                let accounted = frame.data_ref().map_or(Ok(()), |data| self.hold(data.len()));
+                let accounted =
+                    frame.data_ref().map_or(Ok(()), |data| self.reserve_received_bytes(data.len()));
                 Poll::Ready(Some(accounted.map(|()| frame).map_err(Into::into)))
             }
             Poll::Ready(Some(Err(error))) => Poll::Ready(Some(Err(error.into()))),
@@ -216,10 +217,13 @@ mod tests {
     fn incomplete_request_bytes_count_until_released() {
         let permit = Arc::new(limiter().admit("10.0.0.7".parse().unwrap()).unwrap());
         let mut bodies = [(), ()].map(|()| LimitedBody::new((), permit.clone()));
-        assert!(bodies[0].hold(10 << 20).is_ok());
-        assert_eq!(bodies[1].hold(7 << 20).unwrap_err().code(), tonic::Code::ResourceExhausted);
+        assert!(bodies[0].reserve_received_bytes(10 << 20).is_ok());
+        assert_eq!(
+            bodies[1].reserve_received_bytes(7 << 20).unwrap_err().code(),
+            tonic::Code::ResourceExhausted
+        );
         bodies[1].release();
-        assert!(bodies[1].hold(6 << 20).is_ok());
+        assert!(bodies[1].reserve_received_bytes(6 << 20).is_ok());
         drop(bodies);
         assert_eq!(permit.client.unfinished_bytes.load(Ordering::Relaxed), 0);
     }

@@ -7,7 +7,7 @@
 
 use super::client_limits::{ClientLimiter, ConnectionPermit, LimitedBody};
 use super::overload::OverloadControl;
-use crate::gateway::admission::{Peer, PresentedCredential};
+use crate::gateway::admission::{ClientPeer, PresentedCredential};
 use crate::gateway::metrics_page;
 use axum::Router;
 use fen_net::{BoxedStream, ClientAcceptor, LogRateLimiter, NetError, RemoteIdentity};
@@ -29,13 +29,13 @@ use tokio::task::JoinSet;
 use tonic::codegen::Service as _;
 
 /// Maximum number of concurrent connections. Further ones are closed without being read.
-const CONNECTIONS_MAX: usize = 4_096;
+const CLIENT_CONNECTIONS_MAX: usize = 4_096;
 /// Maximum number of concurrent calls per connection. Further ones wait.
-const CALLS_MAX: u32 = 1_024;
+const CALLS_PER_CONNECTION_MAX: u32 = 1_024;
 /// Keep-alive ping interval for HTTP/2 clients.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 /// Length of the HTTP/2 connection preface. This many bytes identify the client's protocol.
-const PREFACE_BYTES: usize = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".len();
+const HTTP2_PREFACE_BYTES: usize = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".len();
 
 /// Timeouts for clients.
 #[derive(Clone, Copy)]
@@ -83,7 +83,7 @@ impl ClientListener {
     /// Serves until shutdown is signalled, then lets in-flight calls complete.
     pub(super) async fn serve(self, mut shutdown: watch::Receiver<()>) {
         let Self { listener, acceptor, router, overload, timeouts, limits } = self;
-        let protocols = Arc::new(protocols(timeouts));
+        let protocols = Arc::new(http_connection_builder(timeouts));
         let handler =
             ConnectionHandler { protocols, acceptor, router, overload, timeouts, shutdown: shutdown.clone() };
         let (mut connections, log_limiter) = (JoinSet::new(), Arc::new(LogRateLimiter::default()));
@@ -98,12 +98,12 @@ impl ClientListener {
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 continue;
             };
-            if connections.len() >= CONNECTIONS_MAX {
-                metrics_page::count_rejected("too_many");
+            if connections.len() >= CLIENT_CONNECTIONS_MAX {
+                metrics_page::count_rejected_connection("too_many");
                 continue;
             }
             let Some(permit) = limits.admit(from.ip()) else {
-                metrics_page::count_rejected("too_many_of_address");
+                metrics_page::count_rejected_connection("too_many_of_address");
                 if let Some(occurrences) =
                     log_limiter.count(format!("{} has too many connections", from.ip()))
                 {
@@ -115,7 +115,7 @@ impl ClientListener {
             let (handler, log_limiter) = (handler.clone(), log_limiter.clone());
             connections.spawn(async move {
                 if let Err(error) = handler.serve_connection(stream, from.ip(), Arc::new(permit)).await {
-                    metrics_page::count_rejected(error.class());
+                    metrics_page::count_rejected_connection(error.class());
                     let is_auth_failure = matches!(error, NetError::Security(_) | NetError::Rejected(_));
                     let kind = || format!("{}: {error}", from.ip());
                     match is_auth_failure.then(kind).and_then(|kind| log_limiter.count(kind)) {
@@ -134,7 +134,7 @@ impl ClientListener {
     }
 }
 
-fn protocols(timeouts: ClientTimeouts) -> auto::Builder<TokioExecutor> {
+fn http_connection_builder(timeouts: ClientTimeouts) -> auto::Builder<TokioExecutor> {
     let mut protocols = auto::Builder::new(TokioExecutor::new());
     protocols.http1().timer(TokioTimer::new()).header_read_timeout(timeouts.header);
     protocols
@@ -142,7 +142,7 @@ fn protocols(timeouts: ClientTimeouts) -> auto::Builder<TokioExecutor> {
         .timer(TokioTimer::new())
         .initial_stream_window_size(4 << 20)
         .initial_connection_window_size(16 << 20)
-        .max_concurrent_streams(CALLS_MAX)
+        .max_concurrent_streams(CALLS_PER_CONNECTION_MAX)
         .keep_alive_interval(PING_INTERVAL);
     protocols
 }
@@ -160,7 +160,7 @@ impl ConnectionHandler {
         let credential = client.as_ref().map_or(PresentedCredential::Plaintext, |client| {
             PresentedCredential::from_tls(client.certificate())
         });
-        let peer = Peer { from, credential };
+        let peer = ClientPeer { from, credential };
         let bytes_read = Arc::new(AtomicUsize::new(0));
         let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
         let (router, overload) = (self.router, self.overload);
@@ -188,9 +188,9 @@ impl ConnectionHandler {
         let (mut has_preface, mut is_closing) = (false, false);
         loop {
             tokio::select! {
-                served = serving.as_mut() => return served.map_err(|error| fault(&*error, self.timeouts)),
+                served = serving.as_mut() => return served.map_err(|error| classify_connection_error(&*error, self.timeouts)),
                 () = handshake.as_mut(), if !has_preface => {
-                    has_preface = bytes_read.load(Ordering::Relaxed) >= PREFACE_BYTES;
+                    has_preface = bytes_read.load(Ordering::Relaxed) >= HTTP2_PREFACE_BYTES;
                     if !has_preface {
                         return Err(self.timeouts.timeout_error());
                     }
@@ -217,7 +217,10 @@ impl ConnectionHandler {
 }
 
 /// Classifies the error that ended a connection abnormally.
-fn fault(error: &(dyn std::error::Error + 'static), timeouts: ClientTimeouts) -> NetError {
+fn classify_connection_error(
+    error: &(dyn std::error::Error + 'static),
+    timeouts: ClientTimeouts,
+) -> NetError {
     match error.downcast_ref::<hyper::Error>() {
         Some(error) if error.is_timeout() => timeouts.timeout_error(),
         Some(error) if error.is_parse() => NetError::Malformed("no HTTP"),

@@ -110,7 +110,11 @@ fn host_of(authority: &str) -> &str {
 }
 
 /// Middleware that rejects cross-site requests.
-pub(super) async fn check(State(names): State<Arc<HostNames>>, request: Request, next: Next) -> Response {
+pub(super) async fn reject_cross_site_requests(
+    State(names): State<Arc<HostNames>>,
+    request: Request,
+    next: Next,
+) -> Response {
     let request_host = request.uri().authority().map(axum::http::uri::Authority::as_str);
     let host = || request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
     let request_host = request_host.or_else(host).unwrap_or_default();

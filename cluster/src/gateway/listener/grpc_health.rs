@@ -12,10 +12,10 @@ use tonic_health::pb::health_server::Health;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 /// Poll interval. A watching client is notified of a change within this time.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const HEALTH_WATCH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The service names that can be checked. The empty name refers to the node as a whole.
-const SERVICES: [&str; 5] = [
+const HEALTH_CHECK_SERVICE_NAMES: [&str; 5] = [
     "",
     ledger_server::SERVICE_NAME,
     history_server::SERVICE_NAME,
@@ -27,7 +27,7 @@ const SERVICES: [&str; 5] = [
 pub(super) struct HealthService(pub(super) Arc<NodeContext>);
 
 async fn serving_status(context: &NodeContext) -> i32 {
-    let is_ready = readiness::not_ready(context).await.is_empty();
+    let is_ready = readiness::not_ready_reasons(context).await.is_empty();
     (if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing }).into()
 }
 
@@ -40,7 +40,7 @@ impl Health for HealthService {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
         let service = request.into_inner().service;
-        if !SERVICES.contains(&service.as_str()) {
+        if !HEALTH_CHECK_SERVICE_NAMES.contains(&service.as_str()) {
             return Err(Status::not_found(format!("unknown service '{service}'")));
         }
         Ok(Response::new(HealthCheckResponse { status: serving_status(&self.0).await }))
@@ -51,7 +51,7 @@ impl Health for HealthService {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let service = request.into_inner().service;
-        if !SERVICES.contains(&service.as_str()) {
+        if !HEALTH_CHECK_SERVICE_NAMES.contains(&service.as_str()) {
             // The protocol requires the stream to stay open, since the service may be added later.
             let unknown = HealthCheckResponse { status: ServingStatus::ServiceUnknown.into() };
             let waiting = stream::once(std::future::ready(Ok(unknown))).chain(stream::pending());
@@ -63,7 +63,7 @@ impl Health for HealthService {
                 if last_sent != Some(status) {
                     return Some((Ok(HealthCheckResponse { status }), (context, Some(status))));
                 }
-                tokio::time::sleep(POLL_INTERVAL).await;
+                tokio::time::sleep(HEALTH_WATCH_POLL_INTERVAL).await;
             }
         });
         Ok(Response::new(changes.boxed()))

@@ -16,11 +16,11 @@ use tokio::sync::Semaphore;
 /// The number of calls in flight up to which a new one starts without a permit.
 const UNGATED_CALLS_MAX: usize = 256;
 /// The maximum number of calls in flight, including those that wait for a permit.
-const CALLS_MAX: usize = 32_768;
+const IN_FLIGHT_CALLS_MAX: usize = 32_768;
 /// The number of calls that start during one pass through the run queue.
-const PERMITS: usize = 64;
+const CALL_STARTS_PER_PASS: usize = 64;
 /// The maximum time that a call waits for a permit.
-const WAIT_MAX: Duration = Duration::from_millis(100);
+const PERMIT_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Counts the calls in flight and hands out the permits. See the module documentation.
 pub(super) struct LoadShedder {
@@ -29,9 +29,9 @@ pub(super) struct LoadShedder {
 }
 
 /// An admitted call. Dropping it ends the call.
-pub(super) struct InFlight<'a>(&'a AtomicUsize);
+pub(super) struct InFlightCallGuard<'a>(&'a AtomicUsize);
 
-impl Drop for InFlight<'_> {
+impl Drop for InFlightCallGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }
@@ -39,7 +39,7 @@ impl Drop for InFlight<'_> {
 
 impl LoadShedder {
     pub(super) fn new() -> Self {
-        Self { in_flight: AtomicUsize::new(0), permits: Semaphore::new(PERMITS) }
+        Self { in_flight: AtomicUsize::new(0), permits: Semaphore::new(CALL_STARTS_PER_PASS) }
     }
 
     /// Returns the number of calls in flight, including those that wait for a permit.
@@ -48,15 +48,15 @@ impl LoadShedder {
     }
 
     /// Waits until a call may start. Returns `None` if it must be rejected.
-    pub(super) async fn admit(&self) -> Option<InFlight<'_>> {
+    pub(super) async fn admit(&self) -> Option<InFlightCallGuard<'_>> {
         let earlier_calls = self.in_flight.fetch_add(1, Ordering::Relaxed);
-        let call = InFlight(&self.in_flight);
-        if earlier_calls >= CALLS_MAX {
+        let call = InFlightCallGuard(&self.in_flight);
+        if earlier_calls >= IN_FLIGHT_CALLS_MAX {
             return None;
         }
         if earlier_calls >= UNGATED_CALLS_MAX {
-            let _permit = tokio::time::timeout(WAIT_MAX, self.permits.acquire()).await.ok()?.ok()?;
-            requeue().await;
+            let _permit = tokio::time::timeout(PERMIT_WAIT_MAX, self.permits.acquire()).await.ok()?.ok()?;
+            yield_to_back_of_run_queue().await;
         }
         Some(call)
     }
@@ -64,7 +64,7 @@ impl LoadShedder {
 
 /// Moves the task to the back of the run queue. Tokio's `yield_now` resumes it after a fixed number of polls,
 /// however long the queue is.
-async fn requeue() {
+async fn yield_to_back_of_run_queue() {
     let mut is_requeued = false;
     poll_fn(|context| {
         if std::mem::replace(&mut is_requeued, true) {
@@ -83,7 +83,8 @@ mod tests {
     #[tokio::test]
     async fn calls_are_shed_only_while_none_can_start() {
         let shedder = LoadShedder::new();
-        let saturated = shedder.permits.acquire_many(u32::try_from(PERMITS).unwrap()).await.unwrap();
+        let saturated =
+            shedder.permits.acquire_many(u32::try_from(CALL_STARTS_PER_PASS).unwrap()).await.unwrap();
         let mut calls = Vec::new();
         while let Some(call) = shedder.admit().await {
             calls.push(call);
@@ -94,7 +95,7 @@ mod tests {
         while let Some(call) = shedder.admit().await {
             calls.push(call);
         }
-        assert_eq!(calls.len(), CALLS_MAX);
+        assert_eq!(calls.len(), IN_FLIGHT_CALLS_MAX);
         drop(calls);
         assert_eq!(shedder.in_flight(), 0);
     }

@@ -5,9 +5,9 @@
 //! node has too little CPU time (`load_shedding.rs`). Status, health, metrics and operator calls are never rejected.
 
 use super::backlog_gate::BacklogGate;
-use super::load_shedding::{InFlight, LoadShedder};
+use super::load_shedding::{InFlightCallGuard, LoadShedder};
 use crate::error::ServeError;
-use crate::gateway::{rest, status};
+use crate::gateway::{rest, to_grpc_status};
 use crate::node::NodeContext;
 use axum::extract::Request;
 use axum::http::{Method, header};
@@ -18,14 +18,14 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 /// The path prefixes of the calls that can be rejected.
-const CLIENT_PATHS: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
+const SHEDDABLE_PATH_PREFIXES: [&str; 3] = ["/fen.v1.Ledger/", "/fen.v1.History/", "/v1/"];
 
 /// With fewer calls in flight, the shards' backlog rejects nothing on arrival. A few clients with large batches keep a
 /// long queue on purpose, and would only send them again.
 const BACKLOG_CALLS_MIN: usize = 128;
 
 /// Returns the name of a payment call in the metrics, or `None` for any other call.
-fn payment_call(method: &Method, path: &str) -> Option<&'static str> {
+fn payment_call_label(method: &Method, path: &str) -> Option<&'static str> {
     let call = match path {
         "/fen.v1.Ledger/Submit" => "Submit",
         "/fen.v1.Ledger/CreateTransfers" => "CreateTransfers",
@@ -52,12 +52,15 @@ impl OverloadControl {
     ///
     /// # Errors
     /// Returns the response that rejects the call.
-    pub(super) async fn admit(&self, request: Request) -> Result<(Request, Option<InFlight<'_>>), Response> {
+    pub(super) async fn admit(
+        &self,
+        request: Request,
+    ) -> Result<(Request, Option<InFlightCallGuard<'_>>), Response> {
         let path = request.uri().path();
-        if !CLIENT_PATHS.iter().any(|prefix| path.starts_with(prefix)) {
+        if !SHEDDABLE_PATH_PREFIXES.iter().any(|prefix| path.starts_with(prefix)) {
             return Ok((request, None));
         }
-        let payment = payment_call(request.method(), path);
+        let payment = payment_call_label(request.method(), path);
         let is_backlogged =
             payment.is_some() && self.shedder.in_flight() >= BACKLOG_CALLS_MIN && self.gate.is_backlogged();
         if !is_backlogged && let Some(call) = self.shedder.admit().await {
@@ -67,19 +70,19 @@ impl OverloadControl {
         let call = payment.unwrap_or("other");
         metrics::counter!("fen_calls_total", "call" => call, "outcome" => "busy").increment(1);
         metrics::counter!("fen_calls_shed_total").increment(1);
-        Err(reject(request).await)
+        Err(reject_as_overloaded(request).await)
     }
 }
 
 /// Rejects a call with the code `overloaded`.
-async fn reject(request: Request) -> Response {
+async fn reject_as_overloaded(request: Request) -> Response {
     let content_type = request.headers().get(header::CONTENT_TYPE);
     let is_grpc = content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc"));
     // An unread body would reset the stream, or with HTTP/1.1 the connection, and the client could miss the
     // retry delay.
     let mut body = request.into_body();
     while let Some(Ok(_frame)) = poll_fn(|context| Pin::new(&mut body).poll_frame(context)).await {}
-    if is_grpc { status(ServeError::Busy).into_http() } else { rest::overloaded() }
+    if is_grpc { to_grpc_status(ServeError::Busy).into_http() } else { rest::overloaded() }
 }
 
 #[cfg(test)]
@@ -91,7 +94,7 @@ mod tests {
     async fn rejection_is_retryable_in_both_protocols() {
         for (content_type, http_status) in [("application/grpc", 200), ("application/json", 503)] {
             let request = Request::builder().header(header::CONTENT_TYPE, content_type);
-            let response = reject(request.body(Body::from("unread")).unwrap()).await;
+            let response = reject_as_overloaded(request.body(Body::from("unread")).unwrap()).await;
             assert_eq!(response.status().as_u16(), http_status);
             assert_eq!(response.headers()[fen_api::ERROR_CODE_KEY], "overloaded");
             assert_eq!(response.headers()[fen_api::RETRY_KEY], "20");
@@ -100,8 +103,8 @@ mod tests {
 
     #[test]
     fn only_payments_are_subject_to_the_shards_backlog() {
-        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/Submit"), Some("Submit"));
-        assert_eq!(payment_call(&Method::GET, "/v1/transfers"), None);
-        assert_eq!(payment_call(&Method::POST, "/fen.v1.Ledger/LookupAccounts"), None);
+        assert_eq!(payment_call_label(&Method::POST, "/fen.v1.Ledger/Submit"), Some("Submit"));
+        assert_eq!(payment_call_label(&Method::GET, "/v1/transfers"), None);
+        assert_eq!(payment_call_label(&Method::POST, "/fen.v1.Ledger/LookupAccounts"), None);
     }
 }

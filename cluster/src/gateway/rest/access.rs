@@ -3,22 +3,25 @@
 
 use super::body::read_fields;
 use super::reports::invalid_field;
-use super::{PageRequest, PageResponse};
+use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::error::ServeError;
 use crate::gateway::{ExecuteError, malformed_response};
 use fen_access::access::AccessCommand;
 use fen_access::audit::{AuditQuery, format_timestamp};
-use fen_access::request::{AccessReply, ProposalView, Request as AccessRequest};
+use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply, ProposalView};
 use fen_access::{Grant, Principal, Role, Scope};
-use fen_json::terms::Fields;
-use fen_json::{FieldError, Json, Path, id, integer, list, text};
+use fen_json::terms::ObjectFields;
+use fen_json::{FieldError, FieldPath, Json, id, integer, list, text};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 const PROPOSAL_STATUSES: [&str; 6] = ["waiting", "expired", "released", "done", "refused", "withdrawn"];
 
 /// Executes a command and returns its confirmation.
-async fn execute(page: PageRequest<'_>, request: AccessRequest) -> Result<Option<String>, ExecuteError> {
+async fn execute(
+    page: JsonEndpointRequest<'_>,
+    request: AccessRequest,
+) -> Result<Option<String>, ExecuteError> {
     let AccessReply::Done { text } = page.gateway.execute_access(request, page.call).await? else {
         return Err(malformed_response().into());
     };
@@ -37,7 +40,7 @@ fn proposal_json(view: &ProposalView, now_ms: u64) -> Value {
     })
 }
 
-async fn visible_proposals(page: PageRequest<'_>) -> Result<Vec<ProposalView>, ExecuteError> {
+async fn visible_proposals(page: JsonEndpointRequest<'_>) -> Result<Vec<ProposalView>, ExecuteError> {
     let reply = page.gateway.execute_access(AccessRequest::Proposals, page.call).await?;
     let AccessReply::Proposals(views) = reply else { return Err(malformed_response().into()) };
     Ok(views)
@@ -47,7 +50,7 @@ fn proposal_id(text: &str) -> Result<u64, ExecuteError> {
     text.parse().map_err(|_| invalid_field("id", "must be a number"))
 }
 
-pub(super) fn list_proposals(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn list_proposals(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let status = page.query.text("status");
         if status.is_some_and(|status| !PROPOSAL_STATUSES.contains(&status)) {
@@ -61,7 +64,7 @@ pub(super) fn list_proposals(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-pub(super) fn lookup_proposal(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn lookup_proposal(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let id = proposal_id(page.id)?;
         let views = visible_proposals(page).await?;
@@ -71,8 +74,8 @@ pub(super) fn lookup_proposal(page: PageRequest<'_>) -> PageResponse<'_> {
 }
 
 /// Approves or withdraws a proposal. Returns `None` if the request fails because there is no such proposal.
-async fn decide(
-    page: PageRequest<'_>,
+async fn approve_or_withdraw_proposal(
+    page: JsonEndpointRequest<'_>,
     id: u64,
     request: AccessRequest,
 ) -> Result<Option<String>, ExecuteError> {
@@ -84,22 +87,22 @@ async fn decide(
     result
 }
 
-fn owned_text(json: &Json, path: &Path) -> Result<String, FieldError> {
+fn owned_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     text(json, path).map(str::to_owned)
 }
 
-pub(super) fn approve(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn approve(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let id = proposal_id(page.id)?;
         let hash = read_fields(page.body, &["hash"], |fields| fields.required("hash", owned_text))?;
-        decide(page, id, AccessRequest::Release { id, hash }).await
+        approve_or_withdraw_proposal(page, id, AccessRequest::Release { id, hash }).await
     })
 }
 
-pub(super) fn withdraw(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn withdraw(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let id = proposal_id(page.id)?;
-        decide(page, id, AccessRequest::Withdraw { id }).await
+        approve_or_withdraw_proposal(page, id, AccessRequest::Withdraw { id }).await
     })
 }
 
@@ -112,7 +115,7 @@ fn grant_json(grant: &Grant) -> Value {
     })
 }
 
-pub(super) fn list_grants(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let reply = page.gateway.execute_access(AccessRequest::List, page.call).await?;
         let AccessReply::List { mode, you, grants } = reply else { return Err(malformed_response().into()) };
@@ -121,66 +124,66 @@ pub(super) fn list_grants(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-fn principal(json: &Json, path: &Path) -> Result<Principal, FieldError> {
+fn parse_principal(json: &Json, path: &FieldPath) -> Result<Principal, FieldError> {
     text(json, path)?.parse::<Principal>().map_err(|reason| path.error(reason))
 }
 
-fn role(json: &Json, path: &Path) -> Result<Role, FieldError> {
+fn parse_role(json: &Json, path: &FieldPath) -> Result<Role, FieldError> {
     text(json, path)?.parse::<Role>().map_err(|reason| path.error(reason))
 }
 
-fn ledgers(json: &Json, path: &Path) -> Result<BTreeSet<u32>, FieldError> {
+fn parse_ledger_codes(json: &Json, path: &FieldPath) -> Result<BTreeSet<u32>, FieldError> {
     list(json, path)?.iter().enumerate().map(|(index, json)| integer(json, &path.element(index))).collect()
 }
 
 /// Parses product ids into the decimal form in which scopes compare them.
-fn products(json: &Json, path: &Path) -> Result<BTreeSet<String>, FieldError> {
+fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<BTreeSet<String>, FieldError> {
     let elements = list(json, path)?.iter().enumerate();
     elements.map(|(index, json)| id(json, &path.element(index)).map(|product| product.to_string())).collect()
 }
 
 /// Parses a scope. An unknown field is an error, because a misspelt restriction would widen the grant.
-fn scope(json: &Json, path: &Path) -> Result<Scope, FieldError> {
-    let fields = Fields::of(json, path, &["ledgers", "products", "up_to", "per_day"])?;
+fn parse_scope(json: &Json, path: &FieldPath) -> Result<Scope, FieldError> {
+    let fields = ObjectFields::of(json, path, &["ledgers", "products", "up_to", "per_day"])?;
     Ok(Scope {
-        ledgers: fields.optional("ledgers", ledgers)?.unwrap_or_default(),
-        products: fields.optional("products", products)?.unwrap_or_default(),
+        ledgers: fields.optional("ledgers", parse_ledger_codes)?.unwrap_or_default(),
+        products: fields.optional("products", parse_product_ids)?.unwrap_or_default(),
         up_to: fields.optional("up_to", integer)?,
         per_day: fields.optional("per_day", integer)?,
     })
 }
 
-fn parse_grant(fields: &Fields) -> Result<AccessCommand, FieldError> {
+fn parse_grant(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
     Ok(AccessCommand::Grant {
-        principal: fields.required("principal", principal)?,
-        role: fields.required("role", role)?,
-        scope: fields.optional("scope", scope)?.unwrap_or_default(),
-        person: fields.optional("person", principal)?,
+        principal: fields.required("principal", parse_principal)?,
+        role: fields.required("role", parse_role)?,
+        scope: fields.optional("scope", parse_scope)?.unwrap_or_default(),
+        person: fields.optional("person", parse_principal)?,
     })
 }
 
-pub(super) fn grant(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn handle_grant_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let command = read_fields(page.body, &["principal", "role", "scope", "person"], parse_grant)?;
         execute(page, AccessRequest::Order(command)).await
     })
 }
 
-fn parse_revocation(fields: &Fields) -> Result<AccessCommand, FieldError> {
+fn parse_revocation(fields: &ObjectFields) -> Result<AccessCommand, FieldError> {
     Ok(AccessCommand::Revoke {
-        principal: fields.required("principal", principal)?,
-        role: fields.optional("role", role)?,
+        principal: fields.required("principal", parse_principal)?,
+        role: fields.optional("role", parse_role)?,
     })
 }
 
-pub(super) fn revoke(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn handle_revoke_role(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let command = read_fields(page.body, &["principal", "role"], parse_revocation)?;
         execute(page, AccessRequest::Order(command)).await
     })
 }
 
-pub(super) fn audit(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn query_audit_stream(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let filter = |name: &str| page.query.text(name).unwrap_or_default().to_owned();
         let who = page.query.text("who").map(str::parse::<Principal>).transpose();

@@ -6,25 +6,26 @@ use axum::body::Bytes;
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
 use axum::response::Response;
-use fen_json::terms::Fields;
-use fen_json::{FieldError, Json, Path, parse_request};
+use fen_json::terms::ObjectFields;
+use fen_json::{FieldError, FieldPath, Json, parse_request};
 use tonic::{Code, Status};
 
 /// Parses a body as JSON.
 pub(super) fn parse_body(body: &[u8]) -> Result<Json<'_>, FieldError> {
-    let text = std::str::from_utf8(body)
-        .map_err(|error| Path::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
-    parse_request(text).map_err(|malformed| Path::Root.error(malformed.to_string()))
+    let text = std::str::from_utf8(body).map_err(|error| {
+        FieldPath::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to()))
+    })?;
+    parse_request(text).map_err(|malformed| FieldPath::Root.error(malformed.to_string()))
 }
 
 /// Parses a body that is an object with the `known` fields.
 pub(super) fn read_fields<T>(
     body: &[u8],
     known: &[&str],
-    read: fn(&Fields<'_, '_>) -> Result<T, FieldError>,
+    read: fn(&ObjectFields<'_, '_>) -> Result<T, FieldError>,
 ) -> Result<T, FieldError> {
-    let (json, root) = (parse_body(body)?, Path::Root);
-    let fields = Fields::of(&json, &root, known)?;
+    let (json, root) = (parse_body(body)?, FieldPath::Root);
+    let fields = ObjectFields::of(&json, &root, known)?;
     read(&fields)
 }
 

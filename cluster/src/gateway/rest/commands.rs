@@ -3,9 +3,9 @@
 //! The values go through the field readers of `fen exec`, so both validate alike. No JSON text is built, and
 //! a body is parsed once.
 
-use super::{DEFAULT_LIMIT, body, reports};
+use super::{ACCOUNT_ENTRIES_LIMIT_DEFAULT, body, reports};
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::{FieldError, Json, Path, parse_request};
+use fen_json::{FieldError, FieldPath, Json, parse_request};
 use std::borrow::Cow;
 
 /// A command, or the field that makes the request invalid.
@@ -19,24 +19,24 @@ pub(super) fn with_fields<'a>(op: &'a str, mut fields: Vec<(Cow<'a, str>, Json<'
 
 /// Parses a complete `fen exec` line.
 pub(super) fn from_line(line: &str) -> ParsedCommand {
-    parse_command(&parse_request(line).map_err(|malformed| Path::Root.error(malformed.to_string()))?)
+    parse_command(&parse_request(line).map_err(|malformed| FieldPath::Root.error(malformed.to_string()))?)
 }
 
 /// Parses a body that is a `fen exec` command without its `op` field.
 pub(super) fn from_body(op: &str, bytes: &[u8]) -> ParsedCommand {
     let Json::Object(fields) = body::parse_body(bytes)? else {
-        return Err(Path::Root.error("must be an object"));
+        return Err(FieldPath::Root.error("must be an object"));
     };
     with_fields(op, fields)
 }
 
 /// Returns a lookup of one id.
-pub(super) fn lookup(op: &str, id: &str) -> ParsedCommand {
+pub(super) fn lookup_command(op: &str, id: &str) -> ParsedCommand {
     with_fields(op, vec![("ids".into(), Json::List(vec![Json::Text(id.into())]))])
 }
 
 /// Returns a report on one account.
-pub(super) fn of_account(op: &str, account: u128) -> ParsedCommand {
+pub(super) fn account_report_command(op: &str, account: u128) -> ParsedCommand {
     with_fields(op, vec![("account_id".into(), Json::Text(account.to_string().into()))])
 }
 
@@ -46,7 +46,7 @@ pub(super) fn parameter_value(value: &str, is_flag: bool) -> Json<'_> {
 }
 
 /// Returns a report with parameters. `loan_id` is the id in the path, or empty if the path has none.
-pub(super) fn report<'a>(
+pub(super) fn report_command<'a>(
     op: &'a str,
     loan_id: &'a str,
     mut values: Vec<(&'a str, Json<'a>)>,
@@ -58,10 +58,10 @@ pub(super) fn report<'a>(
 }
 
 /// Returns a filter on an account's entries, from a query string such as `limit=20&reversed=true`. The
-/// defaults are both debits and credits, and [`DEFAULT_LIMIT`] entries.
+/// defaults are both debits and credits, and [`ACCOUNT_ENTRIES_LIMIT_DEFAULT`] entries.
 pub(super) fn account_filter(op: &str, id: &str, query: &str) -> ParsedCommand {
-    let pairs = reports::pairs(query);
-    let defaults = [("limit", DEFAULT_LIMIT), ("debits", "true"), ("credits", "true")]
+    let pairs = reports::split_query_string(query);
+    let defaults = [("limit", ACCOUNT_ENTRIES_LIMIT_DEFAULT), ("debits", "true"), ("credits", "true")]
         .into_iter()
         .filter(|(name, _)| pairs.iter().all(|(given, _)| given != name));
     let mut filter = vec![(Cow::Borrowed("account_id"), Json::Text(id.into()))];
@@ -79,7 +79,7 @@ mod tests {
     fn body_gives_the_same_command_as_a_line() {
         let line = from_line(r#"{"op":"lookup_accounts","ids":["7"]}"#).unwrap();
         assert_eq!(from_body("lookup_accounts", br#" {"ids": [7]}"#).unwrap(), line);
-        assert_eq!(lookup("lookup_accounts", "7").unwrap(), line);
+        assert_eq!(lookup_command("lookup_accounts", "7").unwrap(), line);
     }
 
     #[test]

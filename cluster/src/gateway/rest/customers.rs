@@ -5,21 +5,21 @@
 
 use super::body::read_fields;
 use super::reports::{invalid_field, parse_id};
-use super::{PageRequest, PageResponse};
+use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::gateway::{ExecuteError, malformed_response};
-use fen_access::request::{AccessReply, Request as AccessRequest};
+use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
 use fen_customers::{
     ClusterRequest, ContactNote, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest,
     DetailField, text_key,
 };
-use fen_json::terms::{Fields, day};
-use fen_json::{FieldError, Json, Path, id, integer, text};
+use fen_json::terms::{ObjectFields, day};
+use fen_json::{FieldError, FieldPath, Json, id, integer, text};
 use serde_json::{Value, json};
 
 /// The maximum length of a field or a description, in bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
-const MATCHES_DEFAULT: u16 = 20;
-const MATCHES_MAX: u16 = 200;
+const SEARCH_MATCHES_DEFAULT: u16 = 20;
+const SEARCH_MATCHES_MAX: u16 = 200;
 
 /// Returns the customer number for an id, which is either that number or one of the customer's account ids.
 pub(super) fn customer_number(id: u128) -> u64 {
@@ -27,7 +27,7 @@ pub(super) fn customer_number(id: u128) -> u64 {
     u64::try_from(if upper == 0 { id } else { upper }).unwrap_or(u64::MAX)
 }
 
-fn personal_text(json: &Json, path: &Path) -> Result<String, FieldError> {
+fn personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     let value = text(json, path)?;
     if value.len() > TEXT_BYTES_MAX {
         return Err(path.error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
@@ -35,18 +35,25 @@ fn personal_text(json: &Json, path: &Path) -> Result<String, FieldError> {
     Ok(value.to_owned())
 }
 
-async fn send(page: PageRequest<'_>, request: Value) -> Result<Value, ExecuteError> {
+async fn send_customer_request(page: JsonEndpointRequest<'_>, request: Value) -> Result<Value, ExecuteError> {
     let reply = page.gateway.execute_access(AccessRequest::Customers(request), page.call).await?;
     let AccessReply::Customers(reply) = reply else { return Err(malformed_response().into()) };
     Ok(reply)
 }
 
-async fn execute(page: PageRequest<'_>, request: CustomerRequest) -> Result<CustomerReply, ExecuteError> {
+async fn execute(
+    page: JsonEndpointRequest<'_>,
+    request: CustomerRequest,
+) -> Result<CustomerReply, ExecuteError> {
     let request = json!(request);
-    serde_json::from_value(send(page, request).await?).map_err(|_| malformed_response().into())
+    serde_json::from_value(send_customer_request(page, request).await?)
+        .map_err(|_| malformed_response().into())
 }
 
-async fn change(page: PageRequest<'_>, request: CustomerRequest) -> Result<Option<String>, ExecuteError> {
+async fn change_customer_record(
+    page: JsonEndpointRequest<'_>,
+    request: CustomerRequest,
+) -> Result<Option<String>, ExecuteError> {
     let CustomerReply::Done { missing } = execute(page, request).await? else {
         return Err(malformed_response().into());
     };
@@ -59,7 +66,7 @@ fn customer_json(customer: u64, details: &CustomerDetails) -> Value {
     fields
 }
 
-pub(super) fn lookup(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn lookup_customer(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.id)?);
         let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
@@ -69,7 +76,7 @@ pub(super) fn lookup(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-fn parse_details(fields: &Fields) -> Result<CustomerDetails, FieldError> {
+fn parse_details(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
         if let Some(value) = fields.optional(field.name(), personal_text)? {
@@ -79,18 +86,18 @@ fn parse_details(fields: &Fields) -> Result<CustomerDetails, FieldError> {
     Ok(details)
 }
 
-pub(super) fn put(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn put_customer_details(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.id)?);
         let details = read_fields(page.body, &DetailField::ALL.map(DetailField::name), parse_details)?;
         if details.is_empty() {
             return Err(invalid_field("", "specify at least one field"));
         }
-        change(page, CustomerRequest::Change(vec![(customer, details)])).await
+        change_customer_record(page, CustomerRequest::Change(vec![(customer, details)])).await
     })
 }
 
-pub(super) fn list_contact_notes(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.id)?);
         let CustomerReply::Details(details) = execute(page, CustomerRequest::Read(customer)).await? else {
@@ -103,7 +110,7 @@ pub(super) fn list_contact_notes(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-fn parse_contact_note(fields: &Fields) -> Result<CustomerDetails, FieldError> {
+fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let note = ContactNote {
         id: fields.required("id", id)?,
         on: fields.required("on", day)?.to_string(),
@@ -117,36 +124,36 @@ fn parse_contact_note(fields: &Fields) -> Result<CustomerDetails, FieldError> {
     }
 }
 
-pub(super) fn add_contact_note(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let customer = customer_number(parse_id(page.id)?);
         let note = read_fields(page.body, &["id", "on", "loan_id", "author", "text"], parse_contact_note)?;
-        change(page, CustomerRequest::Change(vec![(customer, note)])).await
+        change_customer_record(page, CustomerRequest::Change(vec![(customer, note)])).await
     })
 }
 
-fn parse_search(fields: &Fields) -> Result<ClusterRequest, FieldError> {
+fn parse_search(fields: &ObjectFields) -> Result<ClusterRequest, FieldError> {
     let text = fields.required("text", personal_text)?;
-    let limit: u16 = fields.optional("limit", integer)?.unwrap_or(MATCHES_DEFAULT);
-    if !(1..=MATCHES_MAX).contains(&limit) {
-        return Err(fields.path_of("limit").error(format!("must be from 1 to {MATCHES_MAX}")));
+    let limit: u16 = fields.optional("limit", integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
+    if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
+        return Err(fields.path_of("limit").error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
     }
     Ok(ClusterRequest::Search { text, limit: usize::from(limit) })
 }
 
-pub(super) fn search(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let request = read_fields(page.body, &["text", "limit"], parse_search)?;
         let request = json!(request);
-        let matches: CustomerMatches =
-            serde_json::from_value(send(page, request).await?).map_err(|_| malformed_response())?;
+        let matches: CustomerMatches = serde_json::from_value(send_customer_request(page, request).await?)
+            .map_err(|_| malformed_response())?;
         let customers: Vec<Value> =
             matches.found.iter().map(|found| customer_json(found.customer, &found.details)).collect();
         Ok(Some(json!({"customers": customers, "missing_shards": matches.missing_shards}).to_string()))
     })
 }
 
-pub(super) fn lookup_description(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn lookup_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let request = CustomerRequest::Purposes(vec![text_key(parse_id(page.id)?)]);
         let CustomerReply::Names(texts) = execute(page, request).await? else {
@@ -156,14 +163,18 @@ pub(super) fn lookup_description(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-fn parse_description(fields: &Fields) -> Result<(u128, String), FieldError> {
+fn parse_description(fields: &ObjectFields) -> Result<(u128, String), FieldError> {
     Ok((fields.required("debit_account_id", id)?, fields.required("text", personal_text)?))
 }
 
-pub(super) fn put_description(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn put_description(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let payment = text_key(parse_id(page.id)?);
         let (account, text) = read_fields(page.body, &["debit_account_id", "text"], parse_description)?;
-        change(page, CustomerRequest::Explain { payment, payer: customer_number(account), text }).await
+        change_customer_record(
+            page,
+            CustomerRequest::Explain { payment, payer: customer_number(account), text },
+        )
+        .await
     })
 }

@@ -8,8 +8,8 @@ use crate::gateway::ExecuteError;
 use fen_book::AccountId;
 use fen_console::services::general_ledger::{PostingSide, Voucher, VoucherLine};
 use fen_json::responses::Date;
-use fen_json::terms::Fields;
-use fen_json::{FieldError, Json, Path, id, integer, list, text};
+use fen_json::terms::ObjectFields;
+use fen_json::{FieldError, FieldPath, Json, id, integer, list, text};
 use fen_terms::Day;
 
 fn required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
@@ -22,7 +22,7 @@ fn required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), ExecuteE
     Ok((required_day(request, "from")?, required_day(request, "to")?))
 }
 
-fn side(json: &Json, path: &Path) -> Result<PostingSide, FieldError> {
+fn parse_posting_side(json: &Json, path: &FieldPath) -> Result<PostingSide, FieldError> {
     match text(json, path)? {
         "debit" => Ok(PostingSide::Debit),
         "credit" => Ok(PostingSide::Credit),
@@ -30,24 +30,28 @@ fn side(json: &Json, path: &Path) -> Result<PostingSide, FieldError> {
     }
 }
 
-fn line(json: &Json, path: &Path) -> Result<VoucherLine, FieldError> {
-    let fields = Fields::of(json, path, &["account_id", "side", "amount"])?;
+fn parse_voucher_line(json: &Json, path: &FieldPath) -> Result<VoucherLine, FieldError> {
+    let fields = ObjectFields::of(json, path, &["account_id", "side", "amount"])?;
     Ok(VoucherLine {
         account: AccountId::new(fields.required("account_id", id)?),
-        side: fields.required("side", side)?,
+        side: fields.required("side", parse_posting_side)?,
         amount: fields.required("amount", integer)?,
     })
 }
 
-fn lines(json: &Json, path: &Path) -> Result<Vec<VoucherLine>, FieldError> {
-    list(json, path)?.iter().enumerate().map(|(index, json)| line(json, &path.element(index))).collect()
+fn parse_voucher_lines(json: &Json, path: &FieldPath) -> Result<Vec<VoucherLine>, FieldError> {
+    list(json, path)?
+        .iter()
+        .enumerate()
+        .map(|(index, json)| parse_voucher_line(json, &path.element(index)))
+        .collect()
 }
 
-fn parse_voucher(fields: &Fields) -> Result<Voucher, FieldError> {
+fn parse_voucher(fields: &ObjectFields) -> Result<Voucher, FieldError> {
     let voucher = Voucher {
         id: fields.required("id", id)?,
         ledger: fields.required("ledger", integer)?,
-        lines: fields.required("lines", lines)?,
+        lines: fields.required("lines", parse_voucher_lines)?,
         narrative: fields.required("narrative", |json, path| text(json, path).map(str::to_owned))?,
     };
     match voucher.legs() {

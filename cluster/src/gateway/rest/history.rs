@@ -1,10 +1,10 @@
 //! REST endpoints for searches, turnover, exports and proofs. They parse the query string and return the same
 //! JSON as `fen ... --json`. Exports are streamed as CSV for as long as the client keeps reading.
 
-use super::reports::{ReportQuery, invalid_field, malformed_reply, parse_id, totals};
-use super::{PageRequest, PageResponse, error_response, parameters};
+use super::reports::{ReportQuery, invalid_field, ledger_totals_json, malformed_reply, parse_id};
+use super::{JsonEndpointRequest, JsonEndpointResponse, error_response, parameters};
 use crate::error::ServeError;
-use crate::gateway::{Call, ExecuteError, Gateway};
+use crate::gateway::{CallContext, ExecuteError, Gateway};
 use crate::shard::caller::Caller;
 use axum::body::{Body, Bytes};
 use axum::extract::{RawQuery, State};
@@ -15,7 +15,7 @@ use fen_api::{export, proofs, records, search, wire};
 use fen_book::{
     AccountFlags, AccountId, Amount, Code, LedgerCode, TimeoutSeconds, TransferFlags, TransferId,
 };
-use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, account, transfer};
+use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS, account_row, transfer_row};
 use fen_json::{ranges, report};
 use fen_ledger::export::ExportRequest;
 use fen_ledger::search::Bounds;
@@ -26,7 +26,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 /// Timeout for one export page, which may have to locate its start position in all of history.
-const PAGE_TIMEOUT: Duration = Duration::from_mins(1);
+const EXPORT_PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ReportQuery<'_> {
     fn range<T: Copy + PartialOrd>(
@@ -50,7 +50,7 @@ impl ReportQuery<'_> {
         with: impl Fn(T, T) -> T,
     ) -> Result<T, ExecuteError> {
         let names = self.text(name).unwrap_or_default().split(',').filter(|name| !name.is_empty());
-        ranges::flags(names, known, none, with).map_err(|reason| invalid_field(name, reason))
+        ranges::parse_flag_names(names, known, none, with).map_err(|reason| invalid_field(name, reason))
     }
 
     fn direction(&self) -> Result<Direction, ExecuteError> {
@@ -68,18 +68,18 @@ impl ReportQuery<'_> {
 fn transfer_search(query: &ReportQuery<'_>) -> Result<wire::TransferSearch, ExecuteError> {
     let flags = |name| query.flags(name, &TransferFlags::NAMES, TransferFlags::NONE, TransferFlags::with);
     let criteria = TransferSearch {
-        id: query.range("id", ranges::ids)?.map(TransferId::new),
+        id: query.range("id", ranges::parse_id_range)?.map(TransferId::new),
         debit_account_id: query.account("debit")?,
         credit_account_id: query.account("credit")?,
         account_id: query.account("account")?,
-        amount: query.range("amount", ranges::integers)?.map(Amount::new),
-        pending_id: query.range("pending", ranges::ids)?.map(TransferId::new),
-        user_data_128: query.range("reference", ranges::ids)?,
-        user_data_64: query.range("user_data_64", ranges::integers)?,
-        user_data_32: query.range("user_data_32", ranges::integers)?,
-        timeout: query.range("timeout", ranges::integers)?.map(TimeoutSeconds::new),
-        ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
-        code: query.range("code", ranges::integers)?.map(Code::new),
+        amount: query.range("amount", ranges::parse_integer_range)?.map(Amount::new),
+        pending_id: query.range("pending", ranges::parse_id_range)?.map(TransferId::new),
+        user_data_128: query.range("reference", ranges::parse_id_range)?,
+        user_data_64: query.range("user_data_64", ranges::parse_integer_range)?,
+        user_data_32: query.range("user_data_32", ranges::parse_integer_range)?,
+        timeout: query.range("timeout", ranges::parse_integer_range)?.map(TimeoutSeconds::new),
+        ledger: query.range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
+        code: query.range("code", ranges::parse_integer_range)?.map(Code::new),
         flags: flags("flags")?,
         flags_without: flags("without")?,
         direction: query.direction()?,
@@ -92,19 +92,20 @@ fn transfer_search(query: &ReportQuery<'_>) -> Result<wire::TransferSearch, Exec
 
 fn account_search(query: &ReportQuery<'_>) -> Result<wire::AccountSearch, ExecuteError> {
     let flags = |name| query.flags(name, &AccountFlags::NAMES, AccountFlags::NONE, AccountFlags::with);
-    let amounts = |name| Ok::<_, ExecuteError>(query.range(name, ranges::integers)?.map(Amount::new));
+    let amounts =
+        |name| Ok::<_, ExecuteError>(query.range(name, ranges::parse_integer_range)?.map(Amount::new));
     let criteria = AccountSearch {
-        id: query.range("id", ranges::ids)?.map(AccountId::new),
+        id: query.range("id", ranges::parse_id_range)?.map(AccountId::new),
         customer: query.number("customer")?,
         debits_pending: amounts("debits_pending")?,
         debits_posted: amounts("debits_posted")?,
         credits_pending: amounts("credits_pending")?,
         credits_posted: amounts("credits_posted")?,
-        user_data_128: query.range("reference", ranges::ids)?,
-        user_data_64: query.range("user_data_64", ranges::integers)?,
-        user_data_32: query.range("user_data_32", ranges::integers)?,
-        ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
-        code: query.range("code", ranges::integers)?.map(Code::new),
+        user_data_128: query.range("reference", ranges::parse_id_range)?,
+        user_data_64: query.range("user_data_64", ranges::parse_integer_range)?,
+        user_data_32: query.range("user_data_32", ranges::parse_integer_range)?,
+        ledger: query.range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
+        code: query.range("code", ranges::parse_integer_range)?.map(Code::new),
         flags: flags("flags")?,
         flags_without: flags("without")?,
         direction: query.direction()?,
@@ -119,8 +120,8 @@ fn next_cursor(next_cursor: &str) -> Option<&str> {
     Some(next_cursor).filter(|next_cursor| !next_cursor.is_empty())
 }
 
-pub(super) fn transfers(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let request = transfer_search(query)?;
         let page = gateway.search_transfers(request, call).await?;
@@ -131,8 +132,8 @@ pub(super) fn transfers(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-pub(super) fn accounts(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let request = account_search(query)?;
         let page = gateway.search_accounts(request, call).await?;
@@ -141,8 +142,8 @@ pub(super) fn accounts(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-pub(super) fn turnover(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn turnover(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let request = TurnoverQuery {
             account_id: query.account("account")?,
@@ -152,7 +153,7 @@ pub(super) fn turnover(page: PageRequest<'_>) -> PageResponse<'_> {
             split: if query.is_set("by_day")? { Split::Days } else { Split::Whole },
         };
         let turnovers = gateway.turnover(search::turnover_message(&request), call).await?;
-        Ok(Some(report::turnover(&turnovers)))
+        Ok(Some(report::format_turnover(&turnovers)))
     })
 }
 
@@ -219,14 +220,15 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
     csv_response(&TRANSFER_COLUMNS, String::new(), move |after: String| {
         let (gateway, request) = (gateway.clone(), wire::ExportRequest { after, ..request.clone() });
         async move {
-            let page = gateway.export(request, &Call::with_timeout(Some(PAGE_TIMEOUT), false)).await?;
+            let page =
+                gateway.export(request, &CallContext::with_timeout(Some(EXPORT_PAGE_TIMEOUT), false)).await?;
             if let Some(error) = page.faults.first() {
                 return Err(ServeError::Rejected(error.clone()));
             }
             let mut rows = String::new();
             for message in &page.lines {
                 let (shard, line) = export::export_line(message).map_err(ServeError::Unavailable)?;
-                put_row(&mut rows, &transfer(shard, &line));
+                put_row(&mut rows, &transfer_row(shard, &line));
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
         }
@@ -239,8 +241,8 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
     let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), parameters::EXPORT_ACCOUNTS)?;
         let criteria = AccountSearch {
-            ledger: query.range("ledger", ranges::integers)?.map(LedgerCode::new),
-            code: query.range("code", ranges::integers)?.map(Code::new),
+            ledger: query.range("ledger", ranges::parse_integer_range)?.map(LedgerCode::new),
+            code: query.range("code", ranges::parse_integer_range)?.map(Code::new),
             ..AccountSearch::default()
         };
         Ok(search::account_search_message(&criteria, &query.period()?, ""))
@@ -252,11 +254,15 @@ pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(que
     csv_response(&ACCOUNT_COLUMNS, String::new(), move |after: String| {
         let (gateway, request) = (gateway.clone(), wire::AccountSearch { after, ..request.clone() });
         async move {
-            let page =
-                gateway.search_accounts(request, &Call::with_timeout(Some(PAGE_TIMEOUT), false)).await?;
+            let page = gateway
+                .search_accounts(request, &CallContext::with_timeout(Some(EXPORT_PAGE_TIMEOUT), false))
+                .await?;
             let mut rows = String::new();
             for message in &page.accounts {
-                put_row(&mut rows, &account(&records::account(message).map_err(ServeError::Unavailable)?));
+                put_row(
+                    &mut rows,
+                    &account_row(&records::account(message).map_err(ServeError::Unavailable)?),
+                );
             }
             Ok((rows, Some(page.next).filter(|next| !next.is_empty())))
         }
@@ -268,18 +274,20 @@ fn hash_text(bytes: &[u8]) -> Option<String> {
     proofs::hash(bytes).map(|hash| hash.to_string())
 }
 
-fn path_texts(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
+fn format_proof_hashes(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
     hashes.iter().map(|hash| hash_text(hash)).collect()
 }
 
 /// Returns the digest contents of each shard. The caller signs them; the cluster never holds the key.
-pub(super) fn heads(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn handle_history_heads(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let shard = query.number("shard")?.unwrap_or(0);
-        let heads = gateway.heads(wire::HeadsRequest { shard, books: query.is_set("books")? }, call).await?;
+        let heads = gateway
+            .fetch_history_heads(wire::HeadsRequest { shard, books: query.is_set("books")? }, call)
+            .await?;
         let head = |head: &wire::Head| {
-            let totals: Vec<_> = head.ledgers.iter().map(totals).collect();
+            let totals: Vec<_> = head.ledgers.iter().map(ledger_totals_json).collect();
             serde_json::json!({
                 "shard": head.shard, "records": head.size, "root": hash_text(&head.root),
                 "identity": format!("{:016x}", head.identity), "clock": head.clock.to_string(),
@@ -292,8 +300,8 @@ pub(super) fn heads(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-pub(super) fn inclusion(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn handle_inclusion_proof(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let transfer = query.text("transfer").ok_or_else(|| invalid_field("transfer", "is missing"))?;
         let request = wire::InclusionRequest {
@@ -310,19 +318,19 @@ pub(super) fn inclusion(page: PageRequest<'_>) -> PageResponse<'_> {
         let record = HEXLOWER.encode(&reply.record);
         let mut body = serde_json::json!({
             "records": reply.records, "root": hash_text(&reply.root), "record": record, "index": reply.index,
-            "covered": reply.is_covered, "path": path_texts(&reply.path),
+            "covered": reply.is_covered, "path": format_proof_hashes(&reply.path),
         });
         if let Some(excerpt) = &reply.excerpt {
             body["excerpt"] = serde_json::json!({
-                "first": excerpt.first, "records": HEXLOWER.encode(&excerpt.records), "path": path_texts(&excerpt.path),
+                "first": excerpt.first, "records": HEXLOWER.encode(&excerpt.records), "path": format_proof_hashes(&excerpt.path),
             });
         }
         Ok(Some(body.to_string()))
     })
 }
 
-pub(super) fn consistency(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn handle_consistency_proof(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let number = |name| query.number(name)?.ok_or_else(|| invalid_field(name, "is missing"));
         let shard = query.number("shard")?.ok_or_else(|| invalid_field("shard", "is missing"))?;
@@ -330,7 +338,7 @@ pub(super) fn consistency(page: PageRequest<'_>) -> PageResponse<'_> {
         let reply = gateway.prove_consistency(request, call).await?;
         let body = serde_json::json!({
             "records": reply.records, "older_root": hash_text(&reply.older_root), "newer_root": hash_text(&reply.newer_root),
-            "path": path_texts(&reply.path),
+            "path": format_proof_hashes(&reply.path),
         });
         Ok(Some(body.to_string()))
     })

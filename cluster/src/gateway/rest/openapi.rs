@@ -6,8 +6,8 @@
 //! With `?numbers=text` it describes the responses to `Fen-Numbers: text` and makes every call of the
 //! generated client send that header. This is for languages whose numbers are doubles.
 
-use super::parameters::Parameter;
-use super::routes::{ROUTES, Route, RouteBody, RouteResponse, Usage};
+use super::parameters::RestQueryParameter;
+use super::routes::{GeneratedClientUsage, ROUTES, Route, RouteBody, RouteResponse};
 use super::schemas::{self, Schemas};
 use super::{error, json, operations};
 use axum::extract::RawQuery;
@@ -17,24 +17,24 @@ use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::loans::LOAN_OPS;
 use fen_json::may_exceed_f64;
 use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::responses::{HasSchema, reference};
+use fen_json::responses::{HasSchema, schema_reference};
 use serde_json::{Map, Value, json as value};
 use std::sync::LazyLock;
 
-const ABOUT: &str = "A double-entry ledger API for users and tools. Requests and replies use the JSON format of `fen \
+const API_OVERVIEW_TEXT: &str = "A double-entry ledger API for users and tools. Requests and replies use the JSON format of `fen \
      exec`: ids and amounts are strings, and amounts are in minor units. A rejection by the ledger is a \
      result with a status for each event, not an error. A call that gets no response can be retried \
      unchanged: ids are idempotency keys, so nothing is applied twice. Integers that can exceed 2^53 \
      (timestamps, `user_data_64`) are returned as strings if the request has `Fen-Numbers: text`.";
 
-const JSON: &str = "application/json";
-const BINARY: &str = "application/octet-stream";
+const JSON_MEDIA_TYPE: &str = "application/json";
+const BINARY_MEDIA_TYPE: &str = "application/octet-stream";
 /// The released route of all loan events, whose path parameter is the operation.
 const LOAN_EVENTS_PATH: &str = "/v1/loans/{what}";
 
 /// The calls that can return an error response.
 #[derive(Clone, Copy)]
-enum Occurs {
+enum ErrorApplicability {
     Always,
     OnReads,
     OnWrites,
@@ -43,56 +43,66 @@ enum Occurs {
 }
 
 /// The error responses, each with its name, HTTP status and description.
-const ERROR_RESPONSES: [(&str, &str, Occurs, &str); 11] = [
-    ("Wrong", "400", Occurs::Always, "`invalid_request`: the request is invalid; nothing was applied"),
+const ERROR_RESPONSES: [(&str, &str, ErrorApplicability, &str); 11] = [
+    (
+        "Wrong",
+        "400",
+        ErrorApplicability::Always,
+        "`invalid_request`: the request is invalid; nothing was applied",
+    ),
     (
         "Unknown",
         "401",
-        Occurs::Always,
+        ErrorApplicability::Always,
         "`unauthenticated`: use a certificate or `Authorization: Bearer TOKEN`",
     ),
     (
         "Forbidden",
         "403",
-        Occurs::OnReads,
+        ErrorApplicability::OnReads,
         "`permission_denied`: the caller's grants do not allow the request, or it is a cross-site browser request",
     ),
     (
         "ForbiddenOrPending",
         "403",
-        Occurs::OnWrites,
+        ErrorApplicability::OnWrites,
         "`awaiting_approval`: the request is stored as the proposal in `error.proposal`, and is executed when a \
          second person approves it. `permission_denied` or `approval_required`: nothing was applied or stored",
     ),
-    ("Nothing", "404", Occurs::OnLookups, "`not_found`: no record has this id"),
-    ("TooSlow", "408", Occurs::OnPosts, "`unavailable`: the request was not completely received in time"),
-    ("TooLarge", "413", Occurs::OnPosts, "`invalid_request`: the body exceeds 16 MiB"),
+    ("Nothing", "404", ErrorApplicability::OnLookups, "`not_found`: no record has this id"),
+    (
+        "TooSlow",
+        "408",
+        ErrorApplicability::OnPosts,
+        "`unavailable`: the request was not completely received in time",
+    ),
+    ("TooLarge", "413", ErrorApplicability::OnPosts, "`invalid_request`: the body exceeds 16 MiB"),
     (
         "NoJson",
         "415",
-        Occurs::OnPosts,
+        ErrorApplicability::OnPosts,
         "`invalid_request`: a browser request has a content type other than application/json",
     ),
     (
         "TooMany",
         "429",
-        Occurs::Always,
+        ErrorApplicability::Always,
         "`overloaded`: too many requests are in flight from this address; retry unchanged",
     ),
     (
         "NotNow",
         "503",
-        Occurs::Always,
+        ErrorApplicability::Always,
         "`overloaded`, `unavailable` or `shard_unavailable`: the outcome may be unknown; retry unchanged",
     ),
-    ("NoRoom", "507", Occurs::OnPosts, "`disk_full`: a disk is full; nothing was applied"),
+    ("NoRoom", "507", ErrorApplicability::OnPosts, "`disk_full`: a disk is full; nothing was applied"),
 ];
 
-static DESCRIPTION: LazyLock<Value> = LazyLock::new(description);
+static DESCRIPTION: LazyLock<Value> = LazyLock::new(build_openapi_document);
 
 /// Builds the `OpenAPI` document.
-fn description() -> Value {
-    let mut schemas = schemas::all();
+fn build_openapi_document() -> Value {
+    let mut schemas = schemas::all_named_schemas();
     let mut paths = value!({});
     for route in ROUTES {
         paths[route.path][route.method] = route_operation(route, &mut schemas);
@@ -106,7 +116,7 @@ fn description() -> Value {
     paths[LOAN_EVENTS_PATH]["post"]["deprecated"] = value!(true);
     value!({
         "openapi": "3.1.0",
-        "info": {"title": "Fen", "version": "1", "description": ABOUT},
+        "info": {"title": "Fen", "version": "1", "description": API_OVERVIEW_TEXT},
         "security": [{"clientCertificate": []}, {"bearerToken": []}, {}],
         "paths": paths,
         "components": {
@@ -145,8 +155,8 @@ fn header_parameters() -> Value {
 fn error_responses() -> Value {
     let mut responses = value!({});
     for (name, _, _, summary) in ERROR_RESPONSES {
-        responses[name] = value!({"description": summary, "content": {JSON: {"schema": reference("Error")}},
-            "headers": {"Fen-Error-Code": {"schema": reference("ErrorCode")}}});
+        responses[name] = value!({"description": summary, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference("Error")}},
+            "headers": {"Fen-Error-Code": {"schema": schema_reference("ErrorCode")}}});
     }
     for (response, header, schema) in [
         ("NotNow", "Retry-After", u64::schema()),
@@ -162,17 +172,17 @@ fn error_responses() -> Value {
 
 /// Describes what all calls with this method, path and usage have in common: parameters, errors and
 /// extensions.
-fn base_operation(method: &str, path: &str, usage: Usage) -> Value {
+fn base_operation(method: &str, path: &str, usage: GeneratedClientUsage) -> Value {
     let is_post = method == "post";
-    let is_write = is_post && usage != Usage::Read;
+    let is_write = is_post && usage != GeneratedClientUsage::Read;
     let mut responses = value!({"200": {"description": "Success"}});
     for (name, status, occurs, _) in ERROR_RESPONSES {
         let is_possible = match occurs {
-            Occurs::Always => true,
-            Occurs::OnReads => !is_write,
-            Occurs::OnWrites => is_write,
-            Occurs::OnLookups => path.contains('{') || path.ends_with("/inclusion"),
-            Occurs::OnPosts => is_post,
+            ErrorApplicability::Always => true,
+            ErrorApplicability::OnReads => !is_write,
+            ErrorApplicability::OnWrites => is_write,
+            ErrorApplicability::OnLookups => path.contains('{') || path.ends_with("/inclusion"),
+            ErrorApplicability::OnPosts => is_post,
         };
         if is_possible {
             responses[status] = value!({"$ref": format!("#/components/responses/{name}")});
@@ -185,9 +195,9 @@ fn base_operation(method: &str, path: &str, usage: Usage) -> Value {
     let parameters: Vec<Value> = path_parameter(path, is_post).into_iter().chain(headers).collect();
     let tag = path.split('/').nth(2).unwrap_or("monitoring");
     let mut operation = value!({"tags": [tag], "parameters": parameters, "responses": responses});
-    if usage != Usage::Untyped {
+    if usage != GeneratedClientUsage::Untyped {
         operation["x-fen-kind"] = value!(if is_write { "write" } else { "read" });
-        operation["x-fen-idempotent"] = value!(usage != Usage::WriteWithoutKey);
+        operation["x-fen-idempotent"] = value!(usage != GeneratedClientUsage::WriteWithoutKey);
     }
     operation
 }
@@ -205,7 +215,7 @@ fn path_parameter(path: &str, is_post: bool) -> Option<Value> {
     Some(value!({"name": name, "in": "path", "required": true, "schema": schema, "description": description}))
 }
 
-fn query_parameter(parameter: &Parameter) -> Value {
+fn query_parameter(parameter: &RestQueryParameter) -> Value {
     let mut schema = schemas::field_type(parameter.kind);
     if may_exceed_f64(parameter.name) && schema["format"] == "int64" {
         schema["x-fen-uint64"] = value!(true);
@@ -218,7 +228,8 @@ fn query_parameter(parameter: &Parameter) -> Value {
 }
 
 fn set_json_response(operation: &mut Value, schema: &str) {
-    operation["responses"]["200"]["content"] = value!({JSON: {"schema": reference(schema)}});
+    operation["responses"]["200"]["content"] =
+        value!({JSON_MEDIA_TYPE: {"schema": schema_reference(schema)}});
 }
 
 /// Describes a `fen exec` response, of which a typed method returns the `first` result or the whole `list`.
@@ -230,7 +241,7 @@ fn set_results_response(operation: &mut Value, result: &str, selection: &str, sc
 }
 
 fn json_body(schema: &str, example: &Value) -> Value {
-    value!({"required": true, "content": {JSON: {"schema": reference(schema), "example": example}}})
+    value!({"required": true, "content": {JSON_MEDIA_TYPE: {"schema": schema_reference(schema), "example": example}}})
 }
 
 fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
@@ -247,7 +258,7 @@ fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
             operation["requestBody"] = json_body(schema, &serde_json::from_str(example).unwrap_or_default());
         }
         RouteBody::Binary(description) => {
-            operation["requestBody"] = value!({"required": true, "description": description, "content": {BINARY: {"schema": binary}}});
+            operation["requestBody"] = value!({"required": true, "description": description, "content": {BINARY_MEDIA_TYPE: {"schema": binary}}});
         }
     }
     match route.response {
@@ -277,8 +288,8 @@ fn route_operation(route: &Route, schemas: &mut Schemas) -> Value {
 }
 
 fn report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
-    let mut operation = base_operation("get", report.path, Usage::Read);
-    operation["operationId"] = value!(report_id(report));
+    let mut operation = base_operation("get", report.path, GeneratedClientUsage::Read);
+    operation["operationId"] = value!(report_operation_id(report));
     operation["summary"] = value!(report.description.trim());
     operation["x-fen-op"] = value!(report.op);
     let schema = (report.schema)();
@@ -300,7 +311,7 @@ fn report_operation(report: &ReportRoute, schemas: &mut Schemas) -> Value {
 
 /// Returns a report's operation id: `lookup_loans` becomes the singular `lookupLoan`, and `get_account_loans`
 /// becomes `getAccountLoans`.
-fn report_id(report: &ReportRoute) -> String {
+fn report_operation_id(report: &ReportRoute) -> String {
     let mut words = report.op.split('_');
     let mut name = words.next().unwrap_or_default().to_owned();
     for word in words {
@@ -314,7 +325,11 @@ fn report_id(report: &ReportRoute) -> String {
 fn write_operation(write: WriteOperation, schemas: &mut Schemas) -> Value {
     let request = schemas::request_name(write);
     let schema = schemas.get(&request).cloned().unwrap_or_default();
-    let usage = if schema["properties"].get("id").is_some() { Usage::Write } else { Usage::WriteWithoutKey };
+    let usage = if schema["properties"].get("id").is_some() {
+        GeneratedClientUsage::Write
+    } else {
+        GeneratedClientUsage::WriteWithoutKey
+    };
     let mut operation = base_operation("post", &operations::path(write), usage);
     operation["operationId"] = value!(operations::operation_id(write));
     operation["summary"] = value!(operations::summary(write));
@@ -378,7 +393,7 @@ mod tests {
     #[test]
     fn committed_openapi_matches_the_served_description() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/api/openapi.json");
-        let current = serde_json::to_string_pretty(&description()).unwrap() + "\n";
+        let current = serde_json::to_string_pretty(&build_openapi_document()).unwrap() + "\n";
         if std::fs::read_to_string(path).unwrap() != current {
             std::fs::write(path, current).unwrap();
             panic!("{path} was out of date and has been regenerated");
@@ -387,7 +402,7 @@ mod tests {
 
     #[test]
     fn references_resolve_and_operation_ids_are_unique() {
-        let description = description();
+        let description = build_openapi_document();
         for rest in description.to_string().split("\"$ref\":\"#").skip(1) {
             let pointer = rest.split('"').next().unwrap();
             assert!(description.pointer(pointer).is_some(), "{pointer} is not declared");
@@ -402,7 +417,7 @@ mod tests {
 
     #[test]
     fn text_variant_describes_timestamps_as_strings() {
-        let description = with_numbers_as_text(description());
+        let description = with_numbers_as_text(build_openapi_document());
         let transfer = &description["components"]["schemas"]["Transfer"]["properties"];
         assert_eq!(transfer["timestamp"]["type"], "string");
         assert_eq!(transfer["ledger"]["type"], "integer");

@@ -17,7 +17,7 @@ use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use serde_json::{Map, Value, json as value};
 
 /// Creates accounts.
-pub(super) async fn accounts(
+pub(super) async fn create_packed_accounts(
     State(gateway): State<Gateway>,
     headers: HeaderMap,
     records: FullBody,
@@ -26,7 +26,7 @@ pub(super) async fn accounts(
 }
 
 /// Posts transfers.
-pub(super) async fn transfers(
+pub(super) async fn post_packed_transfers(
     State(gateway): State<Gateway>,
     headers: HeaderMap,
     records: FullBody,
@@ -50,7 +50,7 @@ async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(reco
 }
 
 /// Returns the status names by number.
-pub(super) async fn statuses() -> Response {
+pub(super) async fn list_status_names() -> Response {
     let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number(), status.name()));
     let transfers = CreateTransferStatus::ALL.iter().map(|status| (status.number(), status.name()));
     let body = value!({"accounts": by_number(accounts), "transfers": by_number(transfers)});

@@ -1,10 +1,10 @@
 //! REST endpoints for statements and reports. They parse the query string and return the same JSON as
 //! `fen ... --json`.
 
-use super::parameters::{self, Parameter};
-use super::{PageRequest, PageResponse, Place, error, error_response, json};
+use super::parameters::{self, RestQueryParameter};
+use super::{JsonEndpointRequest, JsonEndpointResponse, Place, error, error_response, json};
 use crate::error::ServeError;
-use crate::gateway::{Call, ExecuteError, Gateway};
+use crate::gateway::{CallContext, ExecuteError, Gateway};
 use axum::body::{Body, Bytes};
 use axum::extract::{RawQuery, State};
 use axum::http::{HeaderValue, StatusCode, header};
@@ -20,7 +20,7 @@ use serde_json::{Value, json as value};
 use std::borrow::Cow;
 
 /// The default number of lines in a statement.
-const DEFAULT_LIMIT: u32 = 100;
+const STATEMENT_LINES_DEFAULT: u32 = 100;
 
 /// A parsed query string. Each parameter is read once, and unknown parameters are reported as errors.
 pub(super) struct ReportQuery<'a> {
@@ -29,7 +29,7 @@ pub(super) struct ReportQuery<'a> {
 
 /// Splits a query string into names and values. The separators in a position (`1:5.2.77`) may be literal or
 /// percent-encoded (`%3A`), as most languages send them.
-pub(super) fn pairs(query: &str) -> Vec<(&str, Cow<'_, str>)> {
+pub(super) fn split_query_string(query: &str) -> Vec<(&str, Cow<'_, str>)> {
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     pairs
         .map(|pair| {
@@ -44,8 +44,8 @@ pub(super) fn invalid_field(field: &str, reason: impl Into<String>) -> ExecuteEr
 }
 
 impl<'a> ReportQuery<'a> {
-    pub(super) fn of(text: Option<&'a str>, known: &[Parameter]) -> Result<Self, ExecuteError> {
-        let pairs = pairs(text.unwrap_or_default());
+    pub(super) fn of(text: Option<&'a str>, known: &[RestQueryParameter]) -> Result<Self, ExecuteError> {
+        let pairs = split_query_string(text.unwrap_or_default());
         let known: Vec<&str> = known.iter().map(|parameter| parameter.name).collect();
         match pairs.iter().find(|(name, _)| !known.contains(name)) {
             Some((name, _)) if known.is_empty() => {
@@ -104,7 +104,8 @@ impl<'a> ReportQuery<'a> {
 /// Parses the requested number of lines.
 pub(super) fn parse_limit(text: Option<&str>) -> Result<u32, ExecuteError> {
     let max = fen_ledger::statement::LINES_MAX;
-    let limit = text.map_or(Ok(DEFAULT_LIMIT), str::parse).ok().filter(|limit| (1..=max).contains(limit));
+    let limit =
+        text.map_or(Ok(STATEMENT_LINES_DEFAULT), str::parse).ok().filter(|limit| (1..=max).contains(limit));
     limit.ok_or_else(|| invalid_field("limit", format!("must be a number from 1 to {max}")))
 }
 
@@ -116,7 +117,7 @@ pub(super) fn malformed_reply(reason: impl Into<String>) -> ExecuteError {
     ExecuteError::Serve(ServeError::Unavailable(reason.into()))
 }
 
-pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: &Call) -> Response {
+pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: &CallContext) -> Response {
     match result {
         Err(reason) => error_response(&reason),
         Ok(None) => error(StatusCode::NOT_FOUND, "id", "no record has this id"),
@@ -135,13 +136,13 @@ async fn submitters(
     gateway: &Gateway,
     query: &ReportQuery<'_>,
     ids: Vec<u128>,
-    call: &Call,
+    call: &CallContext,
 ) -> Result<Vec<Option<String>>, ExecuteError> {
     if query.is_set("who")? { Ok(gateway.transfer_initiators(&ids, call).await?) } else { Ok(Vec::new()) }
 }
 
-pub(super) fn account_statement(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, id: account, query, .. } = page;
+pub(super) fn account_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, id: account, query, .. } = page;
     Box::pin(async move {
         let request = wire::StatementRequest {
             account_id: records::halves(parse_id(account)?),
@@ -160,8 +161,8 @@ pub(super) fn account_statement(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-pub(super) fn loan_statement(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, id: loan, query, .. } = page;
+pub(super) fn loan_statement(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, id: loan, query, .. } = page;
     Box::pin(async move {
         let loan = parse_id(loan)?;
         let request = wire::LoanStatementRequest {
@@ -178,35 +179,35 @@ pub(super) fn loan_statement(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-pub(super) fn general_ledger(page: PageRequest<'_>) -> PageResponse<'_> {
-    let PageRequest { gateway, call, query, .. } = page;
+pub(super) fn general_ledger(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    let JsonEndpointRequest { gateway, call, query, .. } = page;
     Box::pin(async move {
         let as_of = query.day("as_of")?.map(BusinessDate::get);
         let reply = gateway.general_ledger(wire::GeneralLedgerRequest { as_of }, call).await?;
         let lines: Option<Vec<_>> = reply.lines.iter().map(reports::line).collect();
         let lines = lines.ok_or_else(|| malformed_reply("a sum in the reply is not a valid number"))?;
-        Ok(Some(report::trial_balance(&lines)))
+        Ok(Some(report::format_trial_balance(&lines)))
     })
 }
 
-pub(super) fn portfolio(page: PageRequest<'_>) -> PageResponse<'_> {
-    Box::pin(async move { Ok(Some(report::portfolio(&page.gateway.portfolio(page.call).await?))) })
+pub(super) fn portfolio(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
+    Box::pin(async move { Ok(Some(report::format_portfolio(&page.gateway.portfolio(page.call).await?))) })
 }
 
-pub(super) fn day_end_status(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn day_end_status(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move { Ok(Some(report::day_end_status(&page.gateway.day_end_status(page.call).await?))) })
 }
 
-pub(super) fn trial_balance(page: PageRequest<'_>) -> PageResponse<'_> {
+pub(super) fn trial_balance(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
         let balance = page.gateway.trial_balance(page.call).await?;
-        let ledgers: Vec<Value> = balance.ledgers.iter().map(totals).collect();
+        let ledgers: Vec<Value> = balance.ledgers.iter().map(ledger_totals_json).collect();
         Ok(Some(value!({ "ledgers": ledgers }).to_string()))
     })
 }
 
 /// Converts a ledger's totals to JSON.
-pub(super) fn totals(ledger: &wire::LedgerTotals) -> Value {
+pub(super) fn ledger_totals_json(ledger: &wire::LedgerTotals) -> Value {
     value!({
         "ledger": ledger.ledger, "accounts": ledger.accounts,
         "debits_posted": ledger.debits_posted, "credits_posted": ledger.credits_posted,
@@ -215,14 +216,17 @@ pub(super) fn totals(ledger: &wire::LedgerTotals) -> Value {
 }
 
 /// Attributes a rejected feed request to its `from` position.
-fn position_error(error: ServeError) -> ExecuteError {
+fn feed_position_error(error: ServeError) -> ExecuteError {
     if let ServeError::Rejected(reason) = error { invalid_field("from", reason) } else { error.into() }
 }
 
 /// Streams the change feed as one JSON object per line for as long as the client keeps reading. An invalid
 /// position yields an error response instead. While the stream is idle it sends spaces as a keep-alive, which
 /// JSON parsers ignore.
-pub(super) async fn feed(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn stream_change_feed(
+    State(gateway): State<Gateway>,
+    RawQuery(query): RawQuery,
+) -> Response {
     let open_feed = || {
         let query = ReportQuery::of(query.as_deref(), parameters::FEED)?;
         let number = |name: &str| {
@@ -238,14 +242,14 @@ pub(super) async fn feed(State(gateway): State<Gateway>, RawQuery(query): RawQue
             follow: query.is_set("follow")?,
             limit: 0,
         };
-        Ok((gateway.feed(&request).map_err(position_error)?, request.follow))
+        Ok((gateway.start_change_feed(&request).map_err(feed_position_error)?, request.follow))
     };
     let (mut pages, follows) = match open_feed() {
         Err(reason) => return error_response(&reason),
         Ok(opened) => opened,
     };
     match pages.recv().await {
-        Some(Err(error)) => error_response(&position_error(error)),
+        Some(Err(error)) => error_response(&feed_position_error(error)),
         first => {
             let lines = stream::unfold((first, pages), move |(first, mut pages)| async move {
                 let page = match first {
@@ -267,11 +271,16 @@ fn format_page(page: &wire::FeedPage) -> Result<String, ServeError> {
     let mut out = String::new();
     for message in &page.changes {
         if let Some(change) = feed::change(message).map_err(ServeError::Unavailable)? {
-            report::feed::change(&mut out, &message.position, &change);
+            report::feed::write_change_line(&mut out, &message.position, &change);
         }
     }
     for gap in &page.gaps {
-        report::feed::gap(&mut out, &page.position, (gap.first_record, gap.last_record), &gap.reason);
+        report::feed::write_gap_line(
+            &mut out,
+            &page.position,
+            (gap.first_record, gap.last_record),
+            &gap.reason,
+        );
     }
     Ok(out)
 }
@@ -280,7 +289,7 @@ fn format_page(page: &wire::FeedPage) -> Result<String, ServeError> {
 mod tests {
     use super::*;
 
-    fn reason(text: &str) -> String {
+    fn describe_parsed_query(text: &str) -> String {
         let parse = || {
             let query = ReportQuery::of(Some(text), parameters::STATEMENT)?;
             Ok((query.period()?, query.is_set("newest")?, query.parse_limit()?))
@@ -300,8 +309,11 @@ mod tests {
 
     #[test]
     fn query_string_is_parsed_and_errors_name_the_parameter() {
-        assert_eq!(reason(""), "All false 100");
-        assert!(reason("from=2026-03-01&to=2026-03-02&by=value&newest=true&limit=7").starts_with("Valued"));
+        assert_eq!(describe_parsed_query(""), "All false 100");
+        assert!(
+            describe_parsed_query("from=2026-03-01&to=2026-03-02&by=value&newest=true&limit=7")
+                .starts_with("Valued")
+        );
         for (text, expected_message) in [
             ("frm=2026-03-01", "frm: is not a known parameter"),
             ("from=2026-02-30", "from: '2026-02-30' is not a date"),
@@ -311,7 +323,11 @@ mod tests {
             ("limit=0", "limit: must be"),
             ("limit=9000", "limit: must be"),
         ] {
-            assert!(reason(text).starts_with(expected_message), "{text}: {}", reason(text));
+            assert!(
+                describe_parsed_query(text).starts_with(expected_message),
+                "{text}: {}",
+                describe_parsed_query(text)
+            );
         }
     }
 }

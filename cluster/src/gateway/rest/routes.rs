@@ -4,7 +4,7 @@
 //! Schemas are referred to by their names in `schemas.rs`. The paths of reports are defined in
 //! `fen_json::report`, and those of write operations in `operations.rs`.
 
-use super::parameters::{self, Parameter};
+use super::parameters::{self, RestQueryParameter};
 use RouteResponse::{Binary, First, List, Object, Page, Plain, Stream};
 use fen_access::Operation as Op;
 
@@ -52,7 +52,7 @@ pub(super) enum RouteBody {
 
 /// How a generated client may use a route.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Usage {
+pub(super) enum GeneratedClientUsage {
     Read,
     /// A write that can be retried safely.
     Write,
@@ -72,10 +72,10 @@ pub(crate) struct Route {
     pub(super) summary: &'static str,
     /// How the call is authorised.
     pub(crate) access: CallAccess,
-    pub(super) parameters: &'static [Parameter],
+    pub(super) parameters: &'static [RestQueryParameter],
     pub(super) body: RouteBody,
     pub(super) response: RouteResponse,
-    pub(super) usage: Usage,
+    pub(super) usage: GeneratedClientUsage,
 }
 
 const fn get(path: &'static str, name: &'static str, response: RouteResponse) -> Route {
@@ -88,12 +88,12 @@ const fn get(path: &'static str, name: &'static str, response: RouteResponse) ->
         parameters: &[],
         body: RouteBody::Empty,
         response,
-        usage: Usage::Read,
+        usage: GeneratedClientUsage::Read,
     }
 }
 
 const fn post(path: &'static str, name: &'static str, response: RouteResponse) -> Route {
-    Route { method: "post", usage: Usage::Write, ..get(path, name, response) }
+    Route { method: "post", usage: GeneratedClientUsage::Write, ..get(path, name, response) }
 }
 
 impl Route {
@@ -109,7 +109,7 @@ impl Route {
         Self { access: CallAccess::Unrestricted, ..self }
     }
 
-    const fn query(self, parameters: &'static [Parameter]) -> Self {
+    const fn query(self, parameters: &'static [RestQueryParameter]) -> Self {
         Self { parameters, ..self }
     }
 
@@ -117,33 +117,33 @@ impl Route {
         Self { body, ..self }
     }
 
-    const fn usage(self, usage: Usage) -> Self {
+    const fn usage(self, usage: GeneratedClientUsage) -> Self {
         Self { usage, ..self }
     }
 }
 
 const DOCUMENT_TYPES: &[&str] = &["application/pdf", "text/csv"];
-const PACKED: &str = "At most 8,189 records of 128 bytes, little-endian, in the log's layout. The response has 16 bytes \
+const PACKED_RECORDS_DESCRIPTION: &str = "At most 8,189 records of 128 bytes, little-endian, in the log's layout. The response has 16 bytes \
      per record: timestamp (8), status number (2), padding (6).";
 
 /// All routes except those of reports and write operations.
 pub(crate) const ROUTES: &[Route] = &[
     post("/v1/commands", "executeCommand", Object("Reply"))
-        .summary("Executes any `fen exec` command").body(RouteBody::Json("Command", r#"{"op":"lookup_accounts","ids":["1"]}"#)).usage(Usage::Untyped),
+        .summary("Executes any `fen exec` command").body(RouteBody::Json("Command", r#"{"op":"lookup_accounts","ids":["1"]}"#)).usage(GeneratedClientUsage::Untyped),
     post("/v1/accounts", "createAccounts", List("AccountOutcome"))
         .summary("Opens accounts, with optional limits and opening balances").body(RouteBody::Json("CreateAccountsRequest", r#"{"events":[{"id":"1","ledger":156,"code":1}]}"#)),
     get("/v1/accounts/{id}", "lookupAccount", Object("Position"))
         .summary("Returns an account with its limit and reserved amounts, read at one point in time"),
     get("/v1/accounts/{id}/transfers", "getAccountTransfers", List("Transfer"))
-        .summary("Lists an account's transfers, oldest first").query(parameters::ENTRIES),
+        .summary("Lists an account's transfers, oldest first").query(parameters::ACCOUNT_ENTRIES_PARAMETERS),
     get("/v1/accounts/{id}/balances", "getAccountBalances", List("BalanceLine"))
         .summary("Lists an account's balances after each of its transfers, oldest first; requires the \
-         account's history flag").query(parameters::ENTRIES),
+         account's history flag").query(parameters::ACCOUNT_ENTRIES_PARAMETERS),
     get("/v1/accounts/{id}/statement", "getAccountStatement", Page("Statement", "lines"))
         .summary("Returns a page of an account's statement: entries with the balance after each. For an \
          internal bank account, the parts on all shards are merged in timestamp order").requires(Op::ReadTransfers).query(parameters::STATEMENT),
     post("/v1/limits", "setLimits", List("LimitOutcome"))
-        .summary("Changes the limits of accounts").body(RouteBody::Json("SetLimitsRequest", r#"{"events":[{"account_id":"1","limit":"5000"}]}"#)).usage(Usage::WriteWithoutKey),
+        .summary("Changes the limits of accounts").body(RouteBody::Json("SetLimitsRequest", r#"{"events":[{"account_id":"1","limit":"5000"}]}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
     post("/v1/transfers", "createTransfers", List("TransferOutcome"))
         .summary("Posts transfers; with `balances`, each result includes the resulting balances of both accounts").body(RouteBody::Json("CreateTransfersRequest", r#"{"events":[{"id":"9","debit_account_id":"1","credit_account_id":"2","amount":"100","ledger":156,"code":1}]}"#)),
     get("/v1/transfers/{id}", "lookupTransfer", Object("Transfer"))
@@ -153,11 +153,11 @@ pub(crate) const ROUTES: &[Route] = &[
     post("/v1/chains/void", "voidPendingChains", List("ChainOutcome"))
         .summary("Voids all pending transfers of each chain atomically").body(RouteBody::Json("VoidPendingChainsRequest", r#"{"events":[{"id":"20","pending_id":"10"}]}"#)),
     post("/v1/records/accounts", "createAccountRecords", Binary(&["application/octet-stream"]))
-        .summary("Opens accounts given as packed records").body(RouteBody::Binary(PACKED)).usage(Usage::Untyped),
+        .summary("Opens accounts given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::Untyped),
     post("/v1/records/transfers", "createTransferRecords", Binary(&["application/octet-stream"]))
-        .summary("Posts transfers given as packed records").body(RouteBody::Binary(PACKED)).usage(Usage::Untyped),
+        .summary("Posts transfers given as packed records").body(RouteBody::Binary(PACKED_RECORDS_DESCRIPTION)).usage(GeneratedClientUsage::Untyped),
     get("/v1/records/statuses", "getStatuses", Object("StatusNames"))
-        .summary("Lists status names by number. Numbers never change; later releases may add more").unrestricted().usage(Usage::Untyped),
+        .summary("Lists status names by number. Numbers never change; later releases may add more").unrestricted().usage(GeneratedClientUsage::Untyped),
     post("/v1/products", "putProduct", First("ProductOutcome"))
         .summary("Registers a loan product, or a new version of one, on every shard").body(RouteBody::Json("PutProductRequest", r#"{"id":"1","ledger":156,"annual_rate":"12","periods":3,"period":{"unit":"month","every":1}}"#)),
     get("/v1/products/{id}", "lookupProduct", Object("LoanProduct"))
@@ -165,7 +165,7 @@ pub(crate) const ROUTES: &[Route] = &[
     post("/v1/deposit-products", "putDepositProduct", First("AgreementOutcome"))
         .summary("Registers a deposit product, or a new version of one, on every shard").body(RouteBody::Json("PutDepositProductRequest", r#"{"id":"2","ledger":156,"annual_rate":"1.5"}"#)),
     post("/v1/loans/{what}", "createLoanEvents", Object("Outcomes"))
-        .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(Usage::Untyped),
+        .summary("Applies one loan event, or several in `events`. Each event is also described under its own path").body(RouteBody::Json("LoanEvent", r#"{"id":"100","loan_id":"50","product_id":"1","account_id":"7","amount":"90000"}"#)).usage(GeneratedClientUsage::Untyped),
     get("/v1/loans/{what}/statement", "getLoanStatement", Object("LoanStatement"))
         .summary("Lists the postings of one loan's events").requires(Op::ReadLoans).query(parameters::LOAN_STATEMENT),
     post("/v1/day-ends", "closeDays", First("DayEndOutcome"))
@@ -180,7 +180,7 @@ pub(crate) const ROUTES: &[Route] = &[
          ordered within each shard. Resuming from the position of the last processed line delivers \
          every change at least once; if the connection ends early, reconnect. Lines are {position, \
          change, account or transfer}, where change is opened, transfer, expired or burned; or \
-         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED).usage(Usage::Untyped),
+         {position, gap} for a range of history that cannot be read").requires(Op::ReadFeed).query(parameters::FEED).usage(GeneratedClientUsage::Untyped),
     get("/v1/general-ledger", "getGeneralLedger", Object("TrialBalance"))
         .summary("Returns account totals by ledger and code over all shards, either now or at the end of a \
          business date").requires(Op::ReadSums).query(parameters::GENERAL_LEDGER),
@@ -197,16 +197,16 @@ pub(crate) const ROUTES: &[Route] = &[
          is counted once").requires(Op::ReadSums).query(parameters::TURNOVER),
     get("/v1/export/transfers", "exportTransfers", Stream("text/csv"))
         .summary("Exports all records in a range as CSV, with a header and one row per record, shard by \
-         shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS).usage(Usage::Untyped),
+         shard, as of the start of the export; unreadable history aborts the response").requires(Op::Export).query(parameters::EXPORT_TRANSFERS).usage(GeneratedClientUsage::Untyped),
     get("/v1/export/accounts", "exportAccounts", Stream("text/csv"))
         .summary("Exports all accounts as CSV in the order they were opened; the date range selects the \
-         opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS).usage(Usage::Untyped),
+         opening date").requires(Op::Export).query(parameters::EXPORT_ACCOUNTS).usage(GeneratedClientUsage::Untyped),
     get("/v1/proof/heads", "getProofHeads", Object("ProofHeads"))
-        .summary("Returns the digest contents of each shard, for the key holder to sign").requires(Op::ReadHeads).query(parameters::HEADS).usage(Usage::Untyped),
+        .summary("Returns the digest contents of each shard, for the key holder to sign").requires(Op::ReadHeads).query(parameters::HISTORY_HEADS_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     get("/v1/proof/inclusion", "proveInclusion", Object("InclusionProof"))
-        .summary("Proves that a transfer is among the first records of a shard").requires(Op::Prove).query(parameters::INCLUSION).usage(Usage::Untyped),
+        .summary("Proves that a transfer is among the first records of a shard").requires(Op::Prove).query(parameters::INCLUSION_PROOF_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     get("/v1/proof/consistency", "proveConsistency", Object("ConsistencyProof"))
-        .summary("Proves that a shard's history extends its earlier history").requires(Op::ReadHeads).query(parameters::CONSISTENCY).usage(Usage::Untyped),
+        .summary("Proves that a shard's history extends its earlier history").requires(Op::ReadHeads).query(parameters::CONSISTENCY_PROOF_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     get("/v1/customers/{id}", "lookupCustomer", Object("Customer"))
         .summary("Returns a customer's personal data, by customer number or by the id of one of their accounts"),
     post("/v1/customers/{id}", "putCustomer", Object("CustomerChange"))
@@ -218,19 +218,19 @@ pub(crate) const ROUTES: &[Route] = &[
     post("/v1/customers/{id}/contact-notes", "addContactNote", Object("CustomerChange"))
         .summary("Stores a collector's note; erasing the customer also erases it").body(RouteBody::Json("AddContactNoteRequest", r#"{"id":"1","on":"2026-04-03","loan_id":"100","author":"anna","text":"Will pay on market day"}"#)),
     get("/v1/vouchers", "listVouchers", Object("VoucherList"))
-        .summary("Lists the manual journal vouchers booked in a period").query(parameters::DAYS),
+        .summary("Lists the manual journal vouchers booked in a period").query(parameters::DATE_RANGE_PARAMETERS),
     post("/v1/vouchers", "postVoucher", Object("VoucherOutcome"))
         .summary("Posts a manual journal voucher atomically; it always needs maker-checker approval").body(RouteBody::Json("PostVoucherRequest", r#"{"id":"700","ledger":156,"narrative":"Rent for March","lines":[{"account_id":"2","side":"debit","amount":"300"},{"account_id":"1","side":"credit","amount":"100"},{"account_id":"3","side":"credit","amount":"200"}]}"#)),
     post("/v1/vouchers/{id}/reverse", "reverseVoucher", Object("VoucherOutcome"))
         .summary("Reverses all lines of a voucher; it always needs maker-checker approval"),
     get("/v1/accounting/balance-sheet", "getBalanceSheet", Object("FinancialStatements"))
-        .summary("Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory").query(parameters::DAY),
+        .summary("Returns the balance sheet at the end of a day, by the chart.toml in the node's files directory").query(parameters::SINGLE_DATE_PARAMETERS),
     get("/v1/accounting/income-statement", "getIncomeStatement", Object("FinancialStatements"))
-        .summary("Returns the income statement of a period, by the same chart of accounts").query(parameters::DAYS),
+        .summary("Returns the income statement of a period, by the same chart of accounts").query(parameters::DATE_RANGE_PARAMETERS),
     get("/v1/accounting/journal", "getJournal", Object("DayJournal"))
-        .summary("Returns the journal of a closed day, by the same chart of accounts").query(parameters::DAY),
+        .summary("Returns the journal of a closed day, by the same chart of accounts").query(parameters::SINGLE_DATE_PARAMETERS),
     post("/v1/customers/search", "searchCustomers", Object("CustomerMatches"))
-        .summary("Searches for customers. It is a POST, so that names do not appear in URLs").body(RouteBody::Json("SearchCustomersRequest", r#"{"text":"Li Wei"}"#)).usage(Usage::Read),
+        .summary("Searches for customers. It is a POST, so that names do not appear in URLs").body(RouteBody::Json("SearchCustomersRequest", r#"{"text":"Li Wei"}"#)).usage(GeneratedClientUsage::Read),
     get("/v1/transfers/{id}/description", "lookupPaymentDescription", Object("PaymentDescription"))
         .summary("Returns the description of a payment"),
     post("/v1/transfers/{id}/description", "putPaymentDescription", Object("CustomerChange"))
@@ -242,13 +242,13 @@ pub(crate) const ROUTES: &[Route] = &[
     post("/v1/proposals/{id}/approve", "approveProposal", Object("Confirmation"))
         .summary("Approves another person's proposal and executes it; returns 400 if the ledger rejects it").body(RouteBody::Json("ApproveProposalRequest", r#"{"hash":"the hash of the proposal"}"#)),
     post("/v1/proposals/{id}/withdraw", "withdrawProposal", Object("Confirmation"))
-        .summary("Withdraws a proposal without executing it").usage(Usage::WriteWithoutKey),
+        .summary("Withdraws a proposal without executing it").usage(GeneratedClientUsage::WriteWithoutKey),
     get("/v1/grants", "listGrants", Object("GrantList"))
         .summary("Lists all current and past grants"),
     post("/v1/grants", "grantRole", Object("Confirmation"))
-        .summary("Grants a role; needs a second security officer once grants are enforced").body(RouteBody::Json("GrantRoleRequest", r#"{"principal":"person/clerk-1","role":"teller","scope":{"ledgers":[156],"up_to":"50000"}}"#)).usage(Usage::WriteWithoutKey),
+        .summary("Grants a role; needs a second security officer once grants are enforced").body(RouteBody::Json("GrantRoleRequest", r#"{"principal":"person/clerk-1","role":"teller","scope":{"ledgers":[156],"up_to":"50000"}}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
     post("/v1/grants/revoke", "revokeRole", Object("Confirmation"))
-        .summary("Revokes a role; needs a second security officer once grants are enforced").body(RouteBody::Json("RevokeRoleRequest", r#"{"principal":"person/clerk-1","role":"teller"}"#)).usage(Usage::WriteWithoutKey),
+        .summary("Revokes a role; needs a second security officer once grants are enforced").body(RouteBody::Json("RevokeRoleRequest", r#"{"principal":"person/clerk-1","role":"teller"}"#)).usage(GeneratedClientUsage::WriteWithoutKey),
     get("/v1/audit", "listAuditEntries", Object("AuditTrail"))
         .summary("Returns the most recent matching audit entries of all nodes").query(parameters::AUDIT),
     get("/v1/accounts/{id}/documents/statement", "getStatementDocument", Binary(DOCUMENT_TYPES))
@@ -274,11 +274,11 @@ pub(crate) const ROUTES: &[Route] = &[
     get("/v1/payment-files/{id}/report", "getPaymentFileReport", Binary(&["text/csv", "application/x-ndjson", "application/xml"]))
         .summary("Returns the outcome of each item of a file that this node stores").requires(Op::ReadFiles).query(parameters::FILE_REPORT),
     get("/v1/openapi.json", "getDescription", Plain)
-        .summary("Returns this API description").unrestricted().query(parameters::NUMBERS).usage(Usage::Untyped),
+        .summary("Returns this API description").unrestricted().query(parameters::NUMBER_ENCODING_PARAMETERS).usage(GeneratedClientUsage::Untyped),
     get("/metrics", "getMetrics", Plain)
-        .summary("Returns Prometheus metrics").unrestricted().usage(Usage::Untyped),
+        .summary("Returns Prometheus metrics").unrestricted().usage(GeneratedClientUsage::Untyped),
     get("/healthz", "isAlive", Plain)
-        .summary("Liveness check; returns 503 with the reason if the process must be restarted").unrestricted().usage(Usage::Untyped),
+        .summary("Liveness check; returns 503 with the reason if the process must be restarted").unrestricted().usage(GeneratedClientUsage::Untyped),
     get("/readyz", "isReady", Plain)
-        .summary("Readiness check; returns 503 with one reason per line if the node should not receive traffic").unrestricted().usage(Usage::Untyped),
+        .summary("Readiness check; returns 503 with one reason per line if the node should not receive traffic").unrestricted().usage(GeneratedClientUsage::Untyped),
 ];

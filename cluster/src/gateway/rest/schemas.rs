@@ -21,18 +21,18 @@ use fen_access::Role;
 use fen_book::operations::WriteOperation;
 use fen_json::enums;
 use fen_json::may_exceed_f64;
-use fen_json::reply::{BalanceLineResponse, PositionResponse};
+use fen_json::reply::{AccountPositionResponse, BalanceLineResponse};
 use fen_json::report::{
     AccountPageResponse, DayEndResponse, LoanStatementResponse, PortfolioResponse, Report, StatementResponse,
     TransferPageResponse, TrialBalanceResponse, TurnoversResponse,
 };
-use fen_json::responses::{HasSchema, Minor, nullable, reference, string_schema};
+use fen_json::responses::{HasSchema, MinorUnits, nullable, schema_reference, string_schema};
 use serde_json::{Map, Value, json};
 
 /// Schemas by name.
 pub(super) type Schemas = Map<String, Value>;
 
-const DECLARATIONS: [&str; 3] = [
+const SCHEMA_DECLARATION_FILES: [&str; 3] = [
     include_str!("schemas/ledger.txt"),
     include_str!("schemas/products.txt"),
     include_str!("schemas/bank.txt"),
@@ -43,15 +43,15 @@ const OPERATION_FIELDS: &str = include_str!("schemas/operations.txt");
 const SUCCESS_STATUSES: [&str; 3] = ["created", "exists", "set"];
 
 /// Returns all named schemas.
-pub(super) fn all() -> Schemas {
+pub(super) fn all_named_schemas() -> Schemas {
     let mut schemas = Schemas::new();
-    for text in DECLARATIONS {
-        declare(text, &mut schemas);
+    for text in SCHEMA_DECLARATION_FILES {
+        add_declared_schemas(text, &mut schemas);
     }
     add_operation_requests(&mut schemas);
     add_enumerations(&mut schemas);
     let responses = [
-        PositionResponse::schema(),
+        AccountPositionResponse::schema(),
         BalanceLineResponse::schema(),
         StatementResponse::schema(),
         LoanStatementResponse::schema(),
@@ -84,7 +84,7 @@ pub(super) fn all() -> Schemas {
 pub(super) fn add_results(result: &str, schemas: &mut Schemas) -> String {
     let name = format!("{result}Results");
     let properties =
-        json!({"op": String::schema(), "results": {"type": "array", "items": reference(result)}});
+        json!({"op": String::schema(), "results": {"type": "array", "items": schema_reference(result)}});
     let schema = json!({"type": "object", "required": ["op", "results"], "properties": properties});
     schemas.insert(name.clone(), schema);
     name
@@ -97,7 +97,7 @@ pub(super) fn request_name(operation: WriteOperation) -> String {
 
 fn add_operation_requests(schemas: &mut Schemas) {
     let mut declared = Schemas::new();
-    declare(OPERATION_FIELDS, &mut declared);
+    add_declared_schemas(OPERATION_FIELDS, &mut declared);
     let declared = Value::Object(declared);
     let usual = &declared["fields"];
     let loan_terms = schemas.get("LoanTerms").and_then(|terms| terms["properties"].as_object()).cloned();
@@ -123,10 +123,12 @@ fn add_operation_requests(schemas: &mut Schemas) {
 }
 
 fn add_enumerations(schemas: &mut Schemas) {
-    for (name, values) in enums::choices().into_iter().chain([("Role", Role::ALL.map(Role::name).to_vec())]) {
+    for (name, values) in
+        enums::non_status_enumerations().into_iter().chain([("Role", Role::ALL.map(Role::name).to_vec())])
+    {
         schemas.insert(name.to_owned(), json!({"type": "string", "enum": values}));
     }
-    for (name, values) in enums::statuses() {
+    for (name, values) in enums::status_enumerations() {
         let success: Vec<&str> =
             SUCCESS_STATUSES.into_iter().filter(|status| values.contains(status)).collect();
         schemas.insert(name.to_owned(), json!({"type": "string", "enum": values, "x-fen-success": success}));
@@ -146,7 +148,8 @@ fn extract_named(node: &mut Value, schemas: &mut Schemas) {
         fields.insert("description".to_owned(), description);
     }
     let is_nullable = fields.insert("type".to_owned(), json!("object")).is_some_and(|kind| kind.is_array());
-    let mut replacement = if is_nullable { nullable(reference(&name)) } else { reference(&name) };
+    let mut replacement =
+        if is_nullable { nullable(schema_reference(&name)) } else { schema_reference(&name) };
     if let Some(description) = field_description {
         replacement["description"] = description;
     }
@@ -154,13 +157,13 @@ fn extract_named(node: &mut Value, schemas: &mut Schemas) {
 }
 
 /// Adds the schemas that a file declares.
-fn declare(text: &str, schemas: &mut Schemas) {
+fn add_declared_schemas(text: &str, schemas: &mut Schemas) {
     let mut current = "";
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(field) = line.strip_prefix("  ") {
             let inherited = field.strip_prefix("..").and_then(|other| schemas.get(other)).cloned();
             match (schemas.get_mut(current), inherited) {
-                (Some(object), Some(other)) => inherit(object, &other),
+                (Some(object), Some(other)) => inherit_schema_properties(object, &other),
                 (Some(object), None) => add_field(object, field),
                 (None, _) => {}
             }
@@ -177,7 +180,7 @@ fn declare(text: &str, schemas: &mut Schemas) {
     }
 }
 
-fn inherit(object: &mut Value, other: &Value) {
+fn inherit_schema_properties(object: &mut Value, other: &Value) {
     for (name, schema) in other["properties"].as_object().into_iter().flatten() {
         object["properties"][name.as_str()] = schema.clone();
     }
@@ -230,8 +233,8 @@ pub(super) fn field_type(text: &str) -> Value {
         "u32" => u32::schema(),
         "u64" => u64::schema(),
         "uint128" => json!({"type": "string", "format": "id", "pattern": "^[0-9]+$"}),
-        "signed_money" => Minor::<i128>::schema(),
-        "sum" => Minor::<fen_ledger::Total>::schema(),
+        "signed_money" => MinorUnits::<i128>::schema(),
+        "sum" => MinorUnits::<fen_ledger::Total>::schema(),
         "time" => json!({"type": "string", "format": "date-time"}),
         "hash" => json!({"type": "string", "pattern": "^[0-9a-fA-F]{64}$"}),
         other => string_schema(other),

@@ -6,7 +6,7 @@
 
 use super::body::FullBody;
 use super::customers::customer_number;
-use super::parameters::Parameter;
+use super::parameters::RestQueryParameter;
 use super::reports::{ReportQuery, invalid_field, parse_id};
 use super::{coded_error, error, error_response, ok_json};
 use crate::gateway::{ExecuteError, Gateway};
@@ -54,22 +54,28 @@ impl From<ServiceError> for WorkflowFailure {
 }
 
 pub(super) type WorkflowResult = Result<Response, WorkflowFailure>;
-type Workflow = fn(&WorkflowRequest<'_>) -> WorkflowResult;
+type WorkflowHandler = fn(&WorkflowRequest<'_>) -> WorkflowResult;
 
 /// Creates the GET handler of a workflow that accepts the given query parameters.
-pub(super) fn read(parameters: &'static [Parameter], workflow: Workflow) -> MethodRouter<Gateway> {
+pub(super) fn workflow_get_route(
+    parameters: &'static [RestQueryParameter],
+    workflow: WorkflowHandler,
+) -> MethodRouter<Gateway> {
     route(MethodFilter::GET, parameters, workflow)
 }
 
 /// Creates the POST handler of a workflow that accepts the given query parameters.
-pub(super) fn write(parameters: &'static [Parameter], workflow: Workflow) -> MethodRouter<Gateway> {
+pub(super) fn workflow_post_route(
+    parameters: &'static [RestQueryParameter],
+    workflow: WorkflowHandler,
+) -> MethodRouter<Gateway> {
     route(MethodFilter::POST, parameters, workflow)
 }
 
 fn route(
     method: MethodFilter,
-    parameters: &'static [Parameter],
-    workflow: Workflow,
+    parameters: &'static [RestQueryParameter],
+    workflow: WorkflowHandler,
 ) -> MethodRouter<Gateway> {
     on(method, async move |path: RawPathParams, parts: Parts, FullBody(body): FullBody| {
         let id = path.iter().next().map_or("", |(_, id)| id).to_owned();
@@ -117,7 +123,11 @@ fn failure_response(failure: &WorkflowFailure) -> Response {
 }
 
 /// Parses a parameter with a fixed set of values. The first is the default.
-fn choice<T: Copy>(query: &ReportQuery<'_>, name: &str, values: &[(&str, T)]) -> Result<T, ExecuteError> {
+fn parse_choice_parameter<T: Copy>(
+    query: &ReportQuery<'_>,
+    name: &str,
+    values: &[(&str, T)],
+) -> Result<T, ExecuteError> {
     let given = query.text(name);
     let found = values.iter().find(|(text, _)| given.is_none_or(|given| given == *text));
     found.map(|(_, value)| *value).ok_or_else(|| {
@@ -139,31 +149,37 @@ pub(super) fn erase_customer(request: &WorkflowRequest<'_>) -> WorkflowResult {
     Ok(ok_json(json!({ "missing": missing }).to_string()))
 }
 
-fn document(request: &WorkflowRequest<'_>, subject: DocumentSubject) -> WorkflowResult {
-    let format =
-        choice(request.query, "format", &[("pdf", DocumentFormat::Pdf), ("csv", DocumentFormat::Csv)])?;
-    let language =
-        choice(request.query, "language", &Language::ALL.map(|language| (language.tag(), language)))?;
+fn download_document(request: &WorkflowRequest<'_>, subject: DocumentSubject) -> WorkflowResult {
+    let format = parse_choice_parameter(
+        request.query,
+        "format",
+        &[("pdf", DocumentFormat::Pdf), ("csv", DocumentFormat::Csv)],
+    )?;
+    let language = parse_choice_parameter(
+        request.query,
+        "language",
+        &Language::ALL.map(|language| (language.tag(), language)),
+    )?;
     Ok(download_response(request.services.document(subject, format, language)?))
 }
 
-pub(super) fn statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
+pub(super) fn download_statement(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let day = |name: &str| request.query.day(name).map(|day| day.map(|day| Date::from(day).0));
     // Rejects a range that ends before it starts.
     request.query.period()?;
-    document(request, DocumentSubject::Statement(parse_id(request.id)?, (day("from")?, day("to")?)))
+    download_document(request, DocumentSubject::Statement(parse_id(request.id)?, (day("from")?, day("to")?)))
 }
 
-pub(super) fn schedule(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    document(request, DocumentSubject::Schedule(parse_id(request.id)?))
+pub(super) fn download_schedule(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    download_document(request, DocumentSubject::Schedule(parse_id(request.id)?))
 }
 
-pub(super) fn reminder(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    document(request, DocumentSubject::Reminder(parse_id(request.id)?))
+pub(super) fn download_reminder(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    download_document(request, DocumentSubject::Reminder(parse_id(request.id)?))
 }
 
-pub(super) fn receipt(request: &WorkflowRequest<'_>) -> WorkflowResult {
-    document(request, DocumentSubject::Receipt(parse_id(request.id)?))
+pub(super) fn download_receipt(request: &WorkflowRequest<'_>) -> WorkflowResult {
+    download_document(request, DocumentSubject::Receipt(parse_id(request.id)?))
 }
 
 fn file_json(entry: &BatchEntry) -> Value {
@@ -194,7 +210,7 @@ pub(super) fn submit_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
         ("pay_again", DuplicatePolicy::PayAgain),
         ("pay_only_new", DuplicatePolicy::PayOnlyNew),
     ];
-    let duplicates = choice(request.query, "duplicates", &policies)?;
+    let duplicates = parse_choice_parameter(request.query, "duplicates", &policies)?;
     let (rules, message_id) =
         (request.query.text("rules").unwrap_or_default(), request.query.text("message_id"));
     let entry = request.services.submit_file(request.body, rules, message_id, duplicates)?;
@@ -220,6 +236,6 @@ pub(super) fn resume_file(request: &WorkflowRequest<'_>) -> WorkflowResult {
 pub(super) fn file_report(request: &WorkflowRequest<'_>) -> WorkflowResult {
     let formats =
         [("csv", ReportFormat::Csv), ("ndjson", ReportFormat::Ndjson), ("xml", ReportFormat::StatusReport)];
-    let format = choice(request.query, "format", &formats)?;
+    let format = parse_choice_parameter(request.query, "format", &formats)?;
     Ok(download_response(request.services.file_report(parse_id(request.id)?, format)?))
 }

@@ -5,7 +5,7 @@ use super::merge_responses;
 use crate::command_subjects;
 use crate::directory::batch_split;
 use crate::error::ServeError;
-use crate::gateway::{Call, Gateway, malformed_response};
+use crate::gateway::{CallContext, Gateway, malformed_response};
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -41,12 +41,12 @@ impl Gateway {
     pub(super) async fn chain_ends_admitted(
         &self,
         body: &Bytes,
-        call: &Call,
+        call: &CallContext,
     ) -> Result<wire::ChainResults, ServeError> {
         let directory = self.context.router.directory();
         let routes = self.route_chain_ends(&directory, body, call).await?;
         let (mut chains, mut cross_shard) = (Vec::new(), BTreeMap::new());
-        for (index, end) in command_subjects::records::<ChainEnd>(body).enumerate() {
+        for (index, end) in command_subjects::iter_packed_records::<ChainEnd>(body).enumerate() {
             if let Some(transfer) = as_transfer(&end).filter(|_| routes.cross_shard.contains(&end.pending_id))
             {
                 cross_shard.insert(index, transfer);
@@ -54,11 +54,17 @@ impl Gateway {
                 chains.push(end);
             }
         }
-        let (events, parts) = batch_split::chain_ends(&directory, chains.as_bytes(), &routes.found)
-            .map_err(ServeError::Rejected)?;
+        let (events, parts) =
+            batch_split::split_chain_ends_by_shard(&directory, chains.as_bytes(), &routes.found)
+                .map_err(ServeError::Rejected)?;
         let transfers: Vec<Transfer> = cross_shard.values().copied().collect();
-        let posts = batch_split::transfers(&directory, transfers.as_bytes(), &routes.found, &BTreeSet::new())
-            .map_err(ServeError::Rejected)?;
+        let posts = batch_split::split_transfers_by_shard(
+            &directory,
+            transfers.as_bytes(),
+            &routes.found,
+            &BTreeSet::new(),
+        )
+        .map_err(ServeError::Rejected)?;
         let responses = self.submit_parts(kind::END_CHAINS, parts, call).await?;
         let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
         if !transfers.is_empty() {

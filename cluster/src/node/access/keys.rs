@@ -8,7 +8,7 @@ use crate::config::TokensConfig;
 use axum::body::{Body, to_bytes};
 use axum::http::uri::Scheme;
 use axum::http::{Request, StatusCode, Uri, header};
-use fen_access::token::Issuer;
+use fen_access::token::TokenValidator;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -23,18 +23,18 @@ use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
 /// The refresh interval, and the retry interval while no keys are loaded.
-const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
-const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+const ISSUER_KEY_REFRESH_INTERVAL: Duration = Duration::from_mins(5);
+const ISSUER_KEY_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The minimum interval between refreshes triggered by an unknown key.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_secs(2);
 /// The timeout for fetching keys from the issuer.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+const ISSUER_KEY_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The maximum size of the key set.
 const KEYS_BYTES_MAX: usize = 1 << 20;
 
 /// An issuer whose keys are refreshed for as long as a reference to it exists.
 pub(super) struct WatchedIssuer {
-    pub(super) issuer: Arc<Issuer>,
+    pub(super) issuer: Arc<TokenValidator>,
     /// Triggers an immediate refresh.
     refresh_trigger: Arc<Notify>,
     /// The number of refreshes so far.
@@ -48,14 +48,14 @@ impl WatchedIssuer {
         refresh_count.mark_unchanged();
         self.refresh_trigger.notify_one();
         // On timeout, the previous keys stay in use.
-        let _result = tokio::time::timeout(FETCH_TIMEOUT, refresh_count.changed()).await;
+        let _result = tokio::time::timeout(ISSUER_KEY_FETCH_TIMEOUT, refresh_count.changed()).await;
     }
 }
 
 /// Creates the configured issuer.
 pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
-    let issuer = Arc::new(Issuer::awaiting_keys(config.expected()));
-    if address(&config.keys).is_none() {
+    let issuer = Arc::new(TokenValidator::awaiting_keys(config.token_requirements()));
+    if issuer_keys_url(&config.keys).is_none() {
         // Report an invalid file immediately.
         let keys =
             std::fs::read_to_string(&config.keys).map_err(|error| format!("{}: {error}", config.keys))?;
@@ -73,33 +73,35 @@ pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
 }
 
 /// Returns the URL of the keys, or `None` if they are in a file.
-fn address(keys: &str) -> Option<Uri> {
+fn issuer_keys_url(keys: &str) -> Option<Uri> {
     let address: Uri = keys.parse().ok()?;
     matches!(address.scheme_str(), Some("http" | "https")).then_some(address)
 }
 
 async fn refresh_loop(
-    issuer: Weak<Issuer>,
+    issuer: Weak<TokenValidator>,
     config: TokensConfig,
     refresh_trigger: Arc<Notify>,
     count_sender: watch::Sender<u64>,
 ) {
     loop {
         let started_at = Instant::now();
-        let read = match address(&config.keys) {
+        let read = match issuer_keys_url(&config.keys) {
             Some(address) => {
-                let request =
-                    tokio::time::timeout(FETCH_TIMEOUT, fetch(&address, config.keys_authority.as_deref()));
+                let request = tokio::time::timeout(
+                    ISSUER_KEY_FETCH_TIMEOUT,
+                    fetch_issuer_keys(&address, config.keys_authority.as_deref()),
+                );
                 request.await.unwrap_or_else(|_elapsed| Err("request timed out".to_owned()))
             }
             None => std::fs::read_to_string(&config.keys).map_err(|error| error.to_string()),
         };
         let Some(issuer) = issuer.upgrade() else { return };
         let delay = match read.and_then(|keys| issuer.set_keys(&keys)) {
-            Ok(()) => REFRESH_INTERVAL,
+            Ok(()) => ISSUER_KEY_REFRESH_INTERVAL,
             Err(reason) => {
                 tracing::warn!(keys = config.keys, reason, "cannot load the token issuer's keys");
-                if issuer.has_keys() { REFRESH_INTERVAL } else { RETRY_INTERVAL }
+                if issuer.has_keys() { ISSUER_KEY_REFRESH_INTERVAL } else { ISSUER_KEY_RETRY_INTERVAL }
             }
         };
         drop(issuer);
@@ -112,7 +114,7 @@ async fn refresh_loop(
     }
 }
 
-async fn fetch(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> {
+async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> {
     let host = address.host().ok_or("the URL has no host")?;
     let is_tls = address.scheme() == Some(&Scheme::HTTPS);
     let port = address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
@@ -177,12 +179,12 @@ mod tests {
         let local_address = listener.local_addr().unwrap();
         let router = Router::new().route("/keys", get(|| async { "{\"keys\":[]}" }));
         let server = tokio::spawn(async move { axum::serve(listener, router).await });
-        let uri = |path: &str| address(&format!("http://{local_address}{path}")).unwrap();
-        assert_eq!(fetch(&uri("/keys"), None).await.unwrap(), "{\"keys\":[]}");
-        assert!(fetch(&uri("/other"), None).await.unwrap_err().contains("404"));
-        let tls = address(&format!("https://{local_address}/keys")).unwrap();
-        assert!(fetch(&tls, None).await.unwrap_err().contains("keys_authority"));
+        let uri = |path: &str| issuer_keys_url(&format!("http://{local_address}{path}")).unwrap();
+        assert_eq!(fetch_issuer_keys(&uri("/keys"), None).await.unwrap(), "{\"keys\":[]}");
+        assert!(fetch_issuer_keys(&uri("/other"), None).await.unwrap_err().contains("404"));
+        let tls = issuer_keys_url(&format!("https://{local_address}/keys")).unwrap();
+        assert!(fetch_issuer_keys(&tls, None).await.unwrap_err().contains("keys_authority"));
         server.abort();
-        assert!(address("keys.json").is_none() && address("/etc/fen/keys.json").is_none());
+        assert!(issuer_keys_url("keys.json").is_none() && issuer_keys_url("/etc/fen/keys.json").is_none());
     }
 }

@@ -1,9 +1,10 @@
 //! Fetches a snapshot of all shards into the backup directory, skipping the files that are already there.
 
 use super::{
-    BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, ShardPart, VERSION, VerificationScope,
+    BackupDirectory, BackupError, BackupProgress, MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry,
+    ProgressCallback, VerificationScope,
 };
-use crate::shard::snapshot::{Contents, PagePart, SegmentPart, pack_page_id};
+use crate::shard::snapshot::{PagePart, SegmentPart, SnapshotContents, pack_page_id};
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::What};
 use fen_api::{Client, ClientError};
@@ -17,7 +18,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// The maximum number of snapshot attempts. A snapshot is lost when its shard's leader changes, but the data
 /// already fetched is reused.
-const SNAPSHOTS_MAX: u32 = 20;
+const SNAPSHOT_ATTEMPTS_MAX: u32 = 20;
 /// The number of pages per request.
 const PAGES_PER_CHUNK: usize = 32;
 
@@ -27,7 +28,7 @@ pub struct BackupOutcome {
     /// The name of its manifest in the backup directory.
     pub name: String,
     /// The final byte counts.
-    pub progress: Progress,
+    pub progress: BackupProgress,
     /// Whether the cluster checked its shards against each other. Nodes of an earlier release do not.
     pub is_checked: bool,
     /// The inconsistencies between shards. They exist in the ledger itself, not only in the backup.
@@ -60,20 +61,20 @@ impl SnapshotSource for Client {
     }
 }
 
-/// Like [`take_checked`], but returns only the backup's name and its byte counts.
-pub async fn take(
+/// Like [`take_and_verify_backup`], but returns only the backup's name and its byte counts.
+pub async fn take_backup(
     client: &impl SnapshotSource,
     backup_directory: impl Into<BackupDirectory>,
     verify_all: bool,
     on_progress: &ProgressCallback<'_>,
-) -> Result<(String, Progress), BackupError> {
-    let outcome = take_checked(client, backup_directory, verify_all, on_progress).await?;
+) -> Result<(String, BackupProgress), BackupError> {
+    let outcome = take_and_verify_backup(client, backup_directory, verify_all, on_progress).await?;
     Ok((outcome.name, outcome.progress))
 }
 
 /// Takes a backup into `backup_directory`, which may contain earlier ones. Also verifies the existing files,
 /// a seventh each day or all of them with `verify_all`, and fetches corrupt ones again.
-pub async fn take_checked(
+pub async fn take_and_verify_backup(
     client: &impl SnapshotSource,
     backup_directory: impl Into<BackupDirectory>,
     verify_all: bool,
@@ -86,7 +87,7 @@ pub async fn take_checked(
     let (manifest, outcome) = loop {
         snapshots += 1;
         let started = client.begin_backup().await?;
-        let fetch = Fetch {
+        let fetch = BackupFetcher {
             client,
             backup_directory: &backup_directory,
             snapshot: started.picture,
@@ -94,11 +95,16 @@ pub async fn take_checked(
             on_progress,
             progress: Mutex::default(),
         };
-        let shards = try_join_all(started.parts.iter().map(|part| fetch.shard(part))).await;
+        let shards = try_join_all(started.parts.iter().map(|part| fetch.fetch_shard(part))).await;
         match shards {
             Ok(shards) => {
                 let directory = backup_directory.store_contents(&started.directory, fetch.scope)?;
-                let manifest = Manifest { version: VERSION, cluster: started.cluster_id, directory, shards };
+                let manifest = Manifest {
+                    version: MANIFEST_FORMAT_VERSION,
+                    cluster: started.cluster_id,
+                    directory,
+                    shards,
+                };
                 let progress = *fetch.progress.lock().unwrap_or_else(PoisonError::into_inner);
                 let (is_checked, errors) = (started.is_checked, started.faults);
                 let corrupt = backup_directory.corrupt_files(fetch.scope)?;
@@ -116,24 +122,24 @@ pub async fn take_checked(
             }
             // The node that held the snapshot is no longer the leader, or is unreachable.
             Err(BackupError::Client(ClientError::Refused(_) | ClientError::Unreachable { .. }))
-                if snapshots < SNAPSHOTS_MAX => {}
+                if snapshots < SNAPSHOT_ATTEMPTS_MAX => {}
             Err(error) => return Err(error),
         }
     };
     Ok(BackupOutcome { name: backup_directory.write_manifest(&manifest)?, ..outcome })
 }
 
-struct Fetch<'a, S> {
+struct BackupFetcher<'a, S> {
     client: &'a S,
     backup_directory: &'a BackupDirectory,
     snapshot: u64,
     scope: VerificationScope,
     on_progress: &'a ProgressCallback<'a>,
-    progress: Mutex<Progress>,
+    progress: Mutex<BackupProgress>,
 }
 
-impl<S: SnapshotSource> Fetch<'_, S> {
-    fn update_progress(&self, change: impl FnOnce(&mut Progress)) {
+impl<S: SnapshotSource> BackupFetcher<'_, S> {
+    fn update_progress(&self, change: impl FnOnce(&mut BackupProgress)) {
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut progress);
         (self.on_progress)(*progress);
@@ -169,18 +175,18 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         }
     }
 
-    async fn shard(&self, part: &wire::BackupPart) -> Result<ShardPart, BackupError> {
+    async fn fetch_shard(&self, part: &wire::BackupPart) -> Result<ManifestShardEntry, BackupError> {
         let listed = self.read_all(part, What::ContentsFrom).await?;
-        let contents = Contents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
+        let contents = SnapshotContents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
         let segments: u64 = contents.segments.iter().map(|segment| segment.size).sum();
         self.update_progress(|progress| {
             progress.bytes += segments + (contents.pages.len() * PAGE_BYTES) as u64;
         });
         for segment in &contents.segments {
-            self.segment(part, segment).await?;
+            self.fetch_segment(part, segment).await?;
         }
-        self.pages(part, &contents.pages).await?;
-        Ok(ShardPart {
+        self.fetch_pages(part, &contents.pages).await?;
+        Ok(ManifestShardEntry {
             group: part.group,
             contents: self.backup_directory.store_contents(&listed, self.scope)?,
         })
@@ -193,9 +199,9 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         self.backup_directory.has_file(path, size, self.scope.includes(path).then_some(is_valid))
     }
 
-    async fn segment(&self, part: &wire::BackupPart, segment: &SegmentPart) -> Result<(), BackupError> {
+    async fn fetch_segment(&self, part: &wire::BackupPart, segment: &SegmentPart) -> Result<(), BackupError> {
         let SegmentPart { number, hash, size } = *segment;
-        let path = self.backup_directory.segment(&file_name(number, &hash));
+        let path = self.backup_directory.segment_path(&file_name(number, &hash));
         let is_present = self.has_file(&path, size, |bytes| SegmentHash::of(bytes) == hash);
         if !is_present {
             let selector = |offset| What::Segment(wire::SegmentPieceRequest { number, offset });
@@ -209,11 +215,11 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         Ok(())
     }
 
-    async fn pages(&self, part: &wire::BackupPart, pages: &[PagePart]) -> Result<(), BackupError> {
+    async fn fetch_pages(&self, part: &wire::BackupPart, pages: &[PagePart]) -> Result<(), BackupError> {
         let mut seen = HashSet::new();
         let mut missing = Vec::new();
         for page in pages {
-            let path = self.backup_directory.page(page.hash);
+            let path = self.backup_directory.page_path(page.hash);
             let is_valid = |bytes: &[u8]| Sha256::digest(bytes)[..page.hash.len()] == page.hash;
             if seen.insert(page.hash) && !self.has_file(&path, PAGE_BYTES as u64, is_valid) {
                 missing.push(*page);
@@ -231,7 +237,7 @@ impl<S: SnapshotSource> Fetch<'_, S> {
                 if Sha256::digest(bytes)[..page.hash.len()] != page.hash {
                     return Err(corrupt(part, &format!("page {} of table {}", page.id.page, page.id.table)));
                 }
-                self.backup_directory.write(&self.backup_directory.page(page.hash), bytes)?;
+                self.backup_directory.write(&self.backup_directory.page_path(page.hash), bytes)?;
             }
             self.update_progress(|progress| progress.add(chunk.content.len() as u64, true));
         }
@@ -239,7 +245,7 @@ impl<S: SnapshotSource> Fetch<'_, S> {
     }
 }
 
-impl Progress {
+impl BackupProgress {
     fn add(&mut self, bytes: u64, is_fetched: bool) {
         self.bytes_done += bytes;
         self.bytes_fetched += if is_fetched { bytes } else { 0 };

@@ -12,12 +12,12 @@
 
 use super::splits::splits_in;
 use super::{BackupDirectory, BackupError, Manifest, file_error};
-use crate::directory::{COPY_INDEX, DirectoryBackup, SplitCopy};
-use crate::log_time::{self, Cut};
-use crate::node::log_archive::{self, ArchivePosition, Catalogue, Chain, log_time_of};
+use crate::directory::{DirectoryBackup, SHARD_COPY_LOG_INDEX, SplitCopy};
+use crate::log_time::{self, LogPrefixScanner};
+use crate::node::log_archive::{self, ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, log_time_of};
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures};
-use crate::shard::snapshot::Contents;
+use crate::shard::snapshot::SnapshotContents;
 use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_meta};
 use bytes::Bytes;
 use fen_net::Release;
@@ -94,27 +94,27 @@ pub(super) type LogStarts = BTreeMap<u32, LogStart>;
 
 /// Returns the positions at which the logs continue after a backup, or `None` if the backup does not record
 /// them and so cannot be rolled forward.
-pub(super) fn starts(
+pub(super) fn log_starts_after_backup(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
 ) -> Result<Option<LogStarts>, BackupError> {
     let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
     let stored = stored.map_err(|error| reject(error.to_string()))?;
     let directory = stored.directory();
-    let has_log_times = directory.behaviour >= log_time::SINCE
-        && directory.shards.iter().all(|shard| shard.behaviour >= log_time::SINCE);
+    let has_log_times = directory.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN
+        && directory.shards.iter().all(|shard| shard.behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN);
     let Some((index, latest)) = stored.log_position().filter(|(_, latest)| has_log_times && *latest > 0)
     else {
         return Ok(None);
     };
     let mut starts = LogStarts::from([(GroupId::DIRECTORY.0, LogStart { index, latest })]);
     for part in &manifest.shards {
-        let contents = Contents::decode(Bytes::from(backup_dir.read_contents(&part.contents)?));
+        let contents = SnapshotContents::decode(Bytes::from(backup_dir.read_contents(&part.contents)?));
         let contents = contents.ok_or_else(|| BackupError::Corrupt(part.contents.clone()))?;
         let position = read_meta(&contents.header).map_err(|error| reject(error.to_string()))?.position;
         let latest = match contents.pages.iter().find(|page| page.id == TIME_PAGE) {
             Some(page) => {
-                let path = backup_dir.page(page.hash);
+                let path = backup_dir.page_path(page.hash);
                 log_time_in(&backup_dir.read(&path)?)
             }
             None => 0,
@@ -143,7 +143,9 @@ pub(super) fn backup_before(
         return Err(reject(format!("{}: no completed backup found", backup_dir.path.display())));
     }
     for name in names.into_iter().rev() {
-        let Some(starts) = starts(backup_dir, &backup_dir.read_manifest(&name)?)? else { continue };
+        let Some(starts) = log_starts_after_backup(backup_dir, &backup_dir.read_manifest(&name)?)? else {
+            continue;
+        };
         any_has_log_times = true;
         if starts.values().all(|start| start.latest <= target.nanoseconds) {
             return Ok(name);
@@ -192,7 +194,7 @@ pub(super) struct ArchivedLog {
 
 impl ArchivedLog {
     pub(super) fn find(disk: &dyn Disk, owner: LogOwner, start: LogStart) -> Result<Self, BackupError> {
-        let catalogue = Catalogue::open(disk, owner)?;
+        let catalogue = LogArchiveCatalogue::open(disk, owner)?;
         let files = catalogue.chain_from(start.index + 1);
         let anchor = catalogue.ranges().iter().rfind(|file| file.last == start.index).copied();
         let next = files.last().map_or(start.index, |file| file.last) + 1;
@@ -207,7 +209,7 @@ impl ArchivedLog {
 pub(super) fn verify_file(
     disk: &dyn Disk,
     owner: LogOwner,
-    chain: &mut Chain,
+    chain: &mut VerifiedLogChain,
     file: &LogRange,
 ) -> Result<(), BackupError> {
     chain.extend(&log_archive::read(disk, owner, file)?).map_err(|error| {
@@ -235,7 +237,7 @@ impl ArchivedLogs {
         target: &RestorePoint,
         lost: Option<u32>,
     ) -> Result<Self, BackupError> {
-        let mut starts = starts(backup_dir, manifest)?.ok_or_else(|| {
+        let mut starts = log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
             reject(
                 "this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
                  cluster upgrade`",
@@ -269,8 +271,8 @@ impl ArchivedLogs {
         }
         let mut parts = BTreeMap::new();
         for (group, log) in contiguous {
-            let part = logs.part(group, starts[&group], log.files, until)?;
-            let mut chain = Chain::after(GroupId(group), part.start.index, part.start.latest);
+            let part = logs.group_log_range(group, starts[&group], log.files, until)?;
+            let mut chain = VerifiedLogChain::after(GroupId(group), part.start.index, part.start.latest);
             for file in log.anchor.iter().chain(&part.files) {
                 verify_file(&*logs.disk, logs.owner(group), &mut chain, file)?;
             }
@@ -288,7 +290,7 @@ impl ArchivedLogs {
                 if let Some(copy) =
                     split.copy().filter(|copy| is_included && !starts.contains_key(&copy.group))
                 {
-                    starts.insert(copy.group, LogStart { index: COPY_INDEX, latest: split.time });
+                    starts.insert(copy.group, LogStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
                     self.copies.push(copy);
                 }
             }
@@ -322,21 +324,25 @@ impl ArchivedLogs {
         let (disk, owner) = (&*self.disk, self.owner(group));
         let reached = ArchivePosition::read(disk, owner)?.map_or(0, |reached| reached.next);
         let known = reached.max(self.parts.get(&group).map_or(0, |part| part.through));
-        Ok(Catalogue::open(disk, owner)?.ranges().iter().map(|file| file.last).fold(known, u64::max))
+        Ok(LogArchiveCatalogue::open(disk, owner)?
+            .ranges()
+            .iter()
+            .map(|file| file.last)
+            .fold(known, u64::max))
     }
 
     fn owner(&self, group: u32) -> LogOwner {
         LogOwner { cluster: self.cluster, group }
     }
 
-    fn part(
+    fn group_log_range(
         &self,
         group: u32,
         start: LogStart,
         mut files: Vec<LogRange>,
         until: u64,
     ) -> Result<GroupLogRange, BackupError> {
-        let mut cut = Cut::new(until, start.latest);
+        let mut cut = LogPrefixScanner::new(until, start.latest);
         let mut before = cut;
         let is_fully_included = |file: &&LogRange| {
             before = cut;
@@ -397,7 +403,7 @@ impl ArchivedLogs {
         until: u64,
     ) -> Result<DirectoryBackup, BackupError> {
         let mut log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
-        let mut cut = Cut::new(until, 0);
+        let mut cut = LogPrefixScanner::new(until, 0);
         log.retain(|(_, batch)| cut.includes(log_time_of(GroupId::DIRECTORY, batch)));
         stored
             .replay(&log)
@@ -405,7 +411,10 @@ impl ArchivedLogs {
     }
 
     /// Returns the cluster directory for a new cluster at the target time.
-    pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
+    pub(super) fn directory_at_target_time(
+        &self,
+        stored: DirectoryBackup,
+    ) -> Result<DirectoryBackup, BackupError> {
         let mut stored = self.directory_until(stored, u64::MAX)?;
         let has_parent_log = |copy: &SplitCopy| {
             self.parts
@@ -425,7 +434,7 @@ impl ArchivedLogs {
     }
 
     /// Returns the number of log bytes to replay for a group.
-    pub(super) fn bytes(&self, group: u32) -> u64 {
+    pub(super) fn replay_size_bytes(&self, group: u32) -> u64 {
         let parts = self.lineage(group).into_iter().filter_map(|(group, _)| self.parts.get(&group));
         parts.flat_map(|part| &part.files).map(|file| file.bytes).sum()
     }
@@ -459,7 +468,7 @@ impl ArchivedLogs {
         checkpoint: (SnapshotMark, Vec<FailedCommand>),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
-        replay(group, shard_dir, checkpoint, &mut |machine| {
+        replay_and_checkpoint(group, shard_dir, checkpoint, &mut |machine| {
             self.apply_to(machine, (group, through), on_progress)
         })
     }
@@ -473,7 +482,7 @@ pub fn is_archived_without(
 ) -> Result<bool, BackupError> {
     let manifest = backup_dir.read_manifest(&backup_before(backup_dir, target)?)?;
     let cluster = u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
-    let mut starts = starts(backup_dir, &manifest)?.unwrap_or_default();
+    let mut starts = log_starts_after_backup(backup_dir, &manifest)?.unwrap_or_default();
     let disk = archive_disk(&target.archive)?;
     let mut logs = ArchivedLogs { disk, cluster, parts: BTreeMap::new(), copies: Vec::new() };
     logs.add_new_shards(&mut starts, target.nanoseconds)?;
@@ -493,7 +502,7 @@ pub(super) fn open_machine(group: u32, shard_dir: &ShardDir) -> io::Result<Shard
 
 /// Replays commands on the ledger in a directory by calling `apply`, skipping the listed ones, and writes a checkpoint
 /// with a new log position. If a command fails, `apply` is called again from the start.
-pub(super) fn replay(
+pub(super) fn replay_and_checkpoint(
     group: u32,
     shard_dir: &ShardDir,
     (mark, mut skipped): (SnapshotMark, Vec<FailedCommand>),
@@ -507,7 +516,7 @@ pub(super) fn replay(
             open_machine(group, shard_dir).map_err(replay_error)?.with_failures(failures.clone());
         let applied = apply(&mut machine);
         // The cluster listed this failure after the target time, or never got that far.
-        match failures.failed().filter(FailedCommand::can_be_skipped) {
+        match failures.failed_command().filter(FailedCommand::can_be_skipped) {
             Some(failed) if !skipped.contains(&failed) => skipped.push(failed),
             Some(_) | None => {
                 applied?;
@@ -534,7 +543,7 @@ impl LatencyModel for NoDelay {
 
 /// Removes the shards left by an earlier point-in-time restore, since a different target time gives a
 /// different history.
-pub(super) fn clear(data: &Path) -> Result<(), BackupError> {
+pub(super) fn remove_restored_shards(data: &Path) -> Result<(), BackupError> {
     let shards = data.join("shards");
     match fs::remove_dir_all(&shards) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(super::file_error(&shards)(error)),

@@ -9,14 +9,14 @@
 //! is verified against its hash.
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
-use super::{BackupDirectory, BackupError, Manifest, Progress, ProgressCallback, file_error, peers};
+use super::{BackupDirectory, BackupError, BackupProgress, Manifest, ProgressCallback, file_error, peers};
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
 use crate::node::customers::key_archive::ArchiveSource;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::FailedCommand;
-use crate::shard::snapshot::Contents;
-use crate::shard::{TIME_PAGE, set_followed, set_meta, shard_dir};
+use crate::shard::snapshot::SnapshotContents;
+use crate::shard::{TIME_PAGE, set_last_followed_index, set_meta, shard_dir};
 use bytes::Bytes;
 use fen_api::wire;
 use fen_ledger::checkpoint;
@@ -35,7 +35,7 @@ const RESTORE_MARKER: &str = "RESTORING";
 
 /// The result of a restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Restored {
+pub struct RestoreOutcome {
     /// The backup's name.
     pub backup: String,
     /// The cluster from which the backup was taken.
@@ -59,7 +59,7 @@ pub fn restore(
     configs: &[Config],
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
-) -> Result<Restored, BackupError> {
+) -> Result<RestoreOutcome, BackupError> {
     restore_all(&backup_dir.into(), (backup, None, None), configs, only, on_progress)
 }
 
@@ -71,7 +71,7 @@ pub fn restore_standby(
     configs: &[Config],
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
-) -> Result<Restored, BackupError> {
+) -> Result<RestoreOutcome, BackupError> {
     restore_all(&backup_dir.into(), (backup, None, Some((site, archive))), configs, only, on_progress)
 }
 
@@ -83,19 +83,19 @@ pub fn restore_until(
     configs: &[Config],
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
-) -> Result<Restored, BackupError> {
+) -> Result<RestoreOutcome, BackupError> {
     restore_all(&backup_dir.into(), (backup, Some(target), None), configs, only, on_progress)
 }
 
 /// Builds the initial standby state of a cluster from its site name and the archive that it follows.
-fn standby(
+fn initial_standby_state(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
     (site, archive): (&str, &Path),
 ) -> Result<Standby, BackupError> {
     fen_objects::check_mount(archive).map_err(BackupError::Rejected)?;
     fen_objects::open_archive(archive).map_err(file_error(archive))?;
-    let starts = point_in_time::starts(backup_dir, manifest)?.ok_or_else(|| {
+    let starts = point_in_time::log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
         BackupError::Rejected(reason.to_owned())
     })?;
@@ -110,7 +110,7 @@ fn restore_all(
     configs: &[Config],
     only: Option<u64>,
     on_progress: &ProgressCallback<'_>,
-) -> Result<Restored, BackupError> {
+) -> Result<RestoreOutcome, BackupError> {
     let backup = match (backup, target) {
         (Some(name), _) => name.to_owned(),
         (None, Some(target)) => point_in_time::backup_before(backup_dir, target)?,
@@ -125,12 +125,13 @@ fn restore_all(
     })?;
     let logs = target.map(|target| ArchivedLogs::open(backup_dir, &manifest, target)).transpose()?;
     let stored = match &logs {
-        Some(logs) => logs.directory(stored)?,
+        Some(logs) => logs.directory_at_target_time(stored)?,
         None => stored,
     };
-    let standby =
-        standby_source.map(|standby_source| standby(backup_dir, &manifest, standby_source)).transpose()?;
-    let nodes = nodes(configs, &manifest)?;
+    let standby = standby_source
+        .map(|standby_source| initial_standby_state(backup_dir, &manifest, standby_source))
+        .transpose()?;
+    let nodes = validate_new_cluster_nodes(configs, &manifest)?;
     let selected: Vec<&Config> =
         configs.iter().filter(|config| only.is_none_or(|only| only == config.node)).collect();
     if selected.is_empty() {
@@ -141,7 +142,7 @@ fn restore_all(
     let directory = stored.bootstrap(nodes).map_err(BackupError::Rejected)?;
     let positions = standby.as_ref().map(|standby| standby.places.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
-    let (logs, progress) = (logs.as_ref(), Progress::default());
+    let (logs, progress) = (logs.as_ref(), BackupProgress::default());
     let mut job =
         RestoreJob { backup_dir, configs, logs, skipped_commands, positions, on_progress, progress };
     let mut contents = Vec::new();
@@ -151,7 +152,7 @@ fn restore_all(
             ancestor_contents(backup_dir, &manifest, logs.map_or(group, |logs| logs.lineage(group)[0].0))?;
         let copies = selected.iter().filter(|config| holders.contains(&config.node)).count() as u64;
         let segments: u64 = decoded.segments.iter().map(|segment| segment.size).sum();
-        let log = logs.map_or(0, |logs| logs.bytes(group));
+        let log = logs.map_or(0, |logs| logs.replay_size_bytes(group));
         job.progress.bytes += copies * (segments + log + (decoded.pages.len() * PAGE_BYTES) as u64);
         contents.push((group, decoded));
     }
@@ -164,7 +165,7 @@ fn restore_all(
             source.write_to_node(&config.data).map_err(file_error(&config.data))?;
         }
     }
-    Ok(Restored {
+    Ok(RestoreOutcome {
         backup,
         from_cluster: manifest.cluster.clone(),
         shards: contents.len(),
@@ -177,20 +178,23 @@ pub(super) fn ancestor_contents(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
     group: u32,
-) -> Result<Contents, BackupError> {
+) -> Result<SnapshotContents, BackupError> {
     let part = manifest.shards.iter().find(|part| part.group == group);
     let part =
         part.ok_or_else(|| BackupError::Rejected(format!("the backup does not contain shard {group}")))?;
     let bytes = Bytes::from(backup_dir.read_contents(&part.contents)?);
-    Contents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))
+    SnapshotContents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.contents.clone()))
 }
 
 /// Validates that the configurations form one new cluster and returns its nodes.
-fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
+fn validate_new_cluster_nodes(
+    configs: &[Config],
+    manifest: &Manifest,
+) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
     let reject = |reason: String| Err(BackupError::Rejected(reason));
     let entry = |config: &Config| {
         let wire::Node { id, peer_address, client_address } =
-            config.entry().map_err(BackupError::Rejected)?;
+            config.node_entry().map_err(BackupError::Rejected)?;
         Ok((id, NodeEntry { peer_address, client_address }))
     };
     let nodes: BTreeMap<u64, NodeEntry> = configs.iter().map(entry).collect::<Result<_, BackupError>>()?;
@@ -223,7 +227,7 @@ struct RestoreJob<'a> {
     /// For a standby, the log index of each shard after which it starts following.
     positions: BTreeMap<u32, u64>,
     on_progress: &'a ProgressCallback<'a>,
-    progress: Progress,
+    progress: BackupProgress,
 }
 
 impl RestoreJob<'_> {
@@ -231,7 +235,7 @@ impl RestoreJob<'_> {
         &mut self,
         config: &Config,
         directory: &DirectoryBackup,
-        shards: &[(u32, Contents)],
+        shards: &[(u32, SnapshotContents)],
     ) -> Result<(), BackupError> {
         let data = &config.data;
         let disk = RealDisk::open(data).map_err(|error| BackupError::Rejected(error.to_string()))?;
@@ -253,7 +257,7 @@ impl RestoreJob<'_> {
         }
         let marker = disk.open(marker_path).map_err(file_error(data))?;
         if marker.size().map_err(file_error(data))? > 0 {
-            point_in_time::clear(data)?;
+            point_in_time::remove_restored_shards(data)?;
         } else if self.logs.is_some() {
             let marked = marker.write_at(b"until", 0).and_then(|()| marker.sync());
             marked.map_err(file_error(data))?;
@@ -293,12 +297,12 @@ impl RestoreJob<'_> {
         &mut self,
         disk: &Arc<dyn Disk>,
         (group, base): (u32, &Path),
-        contents: &Contents,
+        contents: &SnapshotContents,
         members: &fen_raft::Members,
     ) -> Result<(), BackupError> {
         let io_error = |error: io::Error| file_error(base)(error);
         let previous = ShardDir::open(disk.clone(), base.to_path_buf()).map_err(io_error)?;
-        let next = previous.successor().map_err(io_error)?;
+        let next = previous.next_checkpoint_dir().map_err(io_error)?;
         // The ledger now belongs to the new shard, whose log starts after it.
         let bootstrap_mark = SnapshotMark::bootstrap(members).map_err(io_error)?;
         let start = self.logs.is_none().then(|| (&bootstrap_mark, self.positions.get(&group).copied()));
@@ -325,7 +329,7 @@ impl RestoreJob<'_> {
 /// ledger a new log, and for a standby its position in the followed one.
 pub(super) fn unpack_backup(
     backup_dir: &BackupDirectory,
-    contents: &Contents,
+    contents: &SnapshotContents,
     (target, name): (&ShardDir, &Path),
     start: Option<(&SnapshotMark, Option<u64>)>,
     on_progress: &mut dyn FnMut(u64),
@@ -333,25 +337,25 @@ pub(super) fn unpack_backup(
     let io_error = |error: io::Error| file_error(name)(error);
     let journal = target.journal().map_err(io_error)?;
     for segment in &contents.segments {
-        let path = backup_dir.segment(&file_name(segment.number, &segment.hash));
+        let path = backup_dir.segment_path(&file_name(segment.number, &segment.hash));
         let bytes = backup_dir.read(&path)?;
         // Fails if the bytes do not match the hash.
         let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
         installed.map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
         on_progress(segment.size);
     }
-    let mut store = target.store().map_err(io_error)?;
+    let mut store = target.open_checkpoint_store().map_err(io_error)?;
     let tables = contents.pages.iter().map(|page| page.id.table);
     let mut draft =
         checkpoint::draft(&mut store, tables).map_err(|error| io_error(io::Error::other(error)))?;
     for page in &contents.pages {
-        let path = backup_dir.page(page.hash);
+        let path = backup_dir.page_path(page.hash);
         let mut bytes = backup_dir.read(&path)?;
         if bytes.len() != PAGE_BYTES || Sha256::digest(&bytes)[..page.hash.len()] != page.hash {
             return Err(BackupError::Corrupt(path.display().to_string()));
         }
         if let Some((_, followed)) = start.filter(|_| page.id == TIME_PAGE) {
-            set_followed(&mut bytes, followed);
+            set_last_followed_index(&mut bytes, followed);
         }
         draft.put(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
         on_progress(PAGE_BYTES as u64);

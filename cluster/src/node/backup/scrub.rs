@@ -4,8 +4,8 @@
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupDirectory, BackupError, ShardPart, hash_of};
-use crate::shard::snapshot::Contents;
+use super::{BackupDirectory, BackupError, ManifestShardEntry, hash_of};
+use crate::shard::snapshot::SnapshotContents;
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,11 +22,11 @@ pub(super) enum VerificationScope {
 }
 
 impl VerificationScope {
-    const DAYS: u64 = 7;
+    const FULL_CYCLE_DAYS: u64 = 7;
 
     pub(super) fn today() -> Self {
         let seconds = u64::try_from(jiff::Timestamp::now().as_second()).unwrap_or(0);
-        Self::Daily(seconds / 86_400 % Self::DAYS)
+        Self::Daily(seconds / 86_400 % Self::FULL_CYCLE_DAYS)
     }
 
     /// Returns whether a file is verified in this run. Names are hashes, so they are spread evenly over the
@@ -38,7 +38,7 @@ impl VerificationScope {
                 let sum = BackupDirectory::name(path)
                     .bytes()
                     .fold(0, |sum, byte| sum * 31 % 1_000_003 + u64::from(byte));
-                sum % Self::DAYS == day
+                sum % Self::FULL_CYCLE_DAYS == day
             }
         }
     }
@@ -83,18 +83,20 @@ impl BackupDirectory {
                     continue;
                 }
             };
-            referenced_files.insert(self.contents(&manifest.directory));
-            for ShardPart { contents, .. } in manifest.shards {
-                if !referenced_files.insert(self.contents(&contents)) {
+            referenced_files.insert(self.contents_list_path(&manifest.directory));
+            for ManifestShardEntry { contents, .. } in manifest.shards {
+                if !referenced_files.insert(self.contents_list_path(&contents)) {
                     continue;
                 }
                 // The files in a corrupt list are unknown, but the list itself is reported as corrupt.
-                let listed =
-                    self.read_contents(&contents).ok().and_then(|listed| Contents::decode(listed.into()));
+                let listed = self
+                    .read_contents(&contents)
+                    .ok()
+                    .and_then(|listed| SnapshotContents::decode(listed.into()));
                 let Some(listed) = listed else { continue };
                 let segments = listed.segments.iter().map(|part| segment::file_name(part.number, &part.hash));
-                referenced_files.extend(segments.map(|name| self.segment(&name)));
-                referenced_files.extend(listed.pages.iter().map(|part| self.page(part.hash)));
+                referenced_files.extend(segments.map(|name| self.segment_path(&name)));
+                referenced_files.extend(listed.pages.iter().map(|part| self.page_path(part.hash)));
             }
         }
         Ok((referenced_files, corrupt_files))

@@ -21,17 +21,17 @@ mod steps;
 
 pub use reconcile::RecoveredTransfer;
 
-use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay};
+use super::point_in_time::{self, ArchivedLogs, RestorePoint, replay_and_checkpoint};
 use super::restore::{ancestor_contents, unpack_backup};
 use super::{BackupDirectory, BackupError, Manifest, file_error, peers};
 use crate::config::Config;
 use crate::directory::{Directory, DirectoryBackup};
-use crate::entry_batch::{PackedCommand, Packer};
+use crate::entry_batch::{EntryBatchPacker, PackedCommand};
 use crate::node::customers::key_archive::ArchiveSource;
 use crate::node::write_ahead_log;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::install;
-use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, read_books, shard_dir};
+use crate::shard::{ShardMachine, TIME_PAGE, log_time_in, restore_ledger, shard_dir};
 use fen_book::AccountId;
 use fen_book::home::{Home, home};
 use fen_net::Release;
@@ -45,14 +45,14 @@ use std::sync::Arc;
 use std::{fs, io};
 
 /// The scratch directory within the node's data directory.
-const SCRATCH: &str = "recovery";
+const RECOVERY_SCRATCH_DIR: &str = "recovery";
 /// The new log starts this far after the surviving one, so that it reuses no index of a lost entry.
-const GAP_ENTRIES: u64 = 1_000_000_000;
+const NEW_LOG_INDEX_GAP: u64 = 1_000_000_000;
 /// Steps are collected from this long before the log ends, in case a new leader's clock was behind. Repeating one is harmless.
-const OVERLAP_NS: u64 = 10_000_000_000;
+const STEP_COLLECTION_OVERLAP_NS: u64 = 10_000_000_000;
 
 /// A request to recover a shard on a stopped node.
-pub struct ShardRecovery<'a> {
+pub struct ShardRecoveryRequest<'a> {
     /// The node's configuration, with its log archive.
     pub config: &'a Config,
     /// The shard.
@@ -106,7 +106,7 @@ impl LocalLog {
 }
 
 struct ShardRecoveryJob<'a> {
-    request: &'a ShardRecovery<'a>,
+    request: &'a ShardRecoveryRequest<'a>,
     backup_dir: &'a BackupDirectory,
     manifest: Manifest,
     logs: ArchivedLogs,
@@ -118,7 +118,7 @@ struct ShardRecoveryJob<'a> {
 /// Recovers a shard on a stopped node. See the module documentation.
 pub fn recover_shard(
     backup_dir: impl Into<BackupDirectory>,
-    request: &ShardRecovery<'_>,
+    request: &ShardRecoveryRequest<'_>,
 ) -> Result<RecoveredShard, BackupError> {
     let (backup_dir, config): (BackupDirectory, _) = (backup_dir.into(), request.config);
     let archive =
@@ -149,9 +149,9 @@ pub fn recover_shard(
     job.directory = job.directory_at(request.until)?;
     job.check_replicas()?;
     job.check_suspense_accounts()?;
-    job.clear(Path::new(SCRATCH))?;
+    job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
     let recovered = job.run(backup);
-    job.clear(Path::new(SCRATCH))?;
+    job.remove_scratch_dir(Path::new(RECOVERY_SCRATCH_DIR))?;
     recovered
 }
 
@@ -160,7 +160,7 @@ impl ShardRecoveryJob<'_> {
         file_error(&self.request.config.data)
     }
 
-    fn clear(&self, scratch: &Path) -> Result<(), BackupError> {
+    fn remove_scratch_dir(&self, scratch: &Path) -> Result<(), BackupError> {
         match fs::remove_dir_all(self.request.config.data.join(scratch)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(self.io_error()(error)),
             Ok(()) | Err(_) => Ok(()),
@@ -221,7 +221,7 @@ impl ShardRecoveryJob<'_> {
         let (group, local) = (self.request.group, self.read_local_log()?);
         let (ledger, is_from_replica) = self.rebuild(&local)?;
         let mut page = vec![0; PAGE_BYTES];
-        let checkpoint = ledger.store().map_err(self.io_error())?.current();
+        let checkpoint = ledger.open_checkpoint_store().map_err(self.io_error())?.current();
         checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other).map_err(self.io_error())?;
         drop(checkpoint);
         let complete_until = log_time_in(&page).max(self.logs.complete_until(group)?);
@@ -238,14 +238,14 @@ impl ShardRecoveryJob<'_> {
                 "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
             )));
         }
-        let steps = self.collect_steps(complete_until.saturating_sub(OVERLAP_NS))?;
+        let steps = self.collect_steps(complete_until.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
         let open = || {
             let journal = Arc::new(ledger.journal()?);
-            read_books(group, Release::CURRENT.behaviour, &ledger.store()?, &journal)
+            restore_ledger(group, Release::CURRENT.behaviour, &ledger.open_checkpoint_store()?, &journal)
         };
         let updates = reconcile::directory_updates(group, &earlier, &self.directory);
-        let plan =
-            reconcile::plan(&open, &updates, &steps, self.request.suspense).map_err(self.io_error())?;
+        let plan = reconcile::plan_reconciliation(&open, &updates, &steps, self.request.suspense)
+            .map_err(self.io_error())?;
         let plan = plan.map_err(reject)?;
         if self.request.installs {
             self.install(&ledger, &plan, &local)?;
@@ -267,7 +267,7 @@ impl ShardRecoveryJob<'_> {
     }
 
     fn scratch_dir(name: &str) -> PathBuf {
-        Path::new(SCRATCH).join(name)
+        Path::new(RECOVERY_SCRATCH_DIR).join(name)
     }
 
     /// A mark for checkpoints in the scratch directory, at the start of a new shard's log.
@@ -307,7 +307,7 @@ impl ShardRecoveryJob<'_> {
         };
         let (mut archived, mut is_from_replica) = (LogPosition::default(), false);
         let checkpoint = || (self.scratch_mark(), self.directory.skipped_in(group));
-        replay(group, &ledger, checkpoint(), &mut |machine| {
+        replay_and_checkpoint(group, &ledger, checkpoint(), &mut |machine| {
             archived = machine.meta().position.unwrap_or_default();
             for batches in self.logs.entry_batches(group) {
                 for (position, batch) in batches? {
@@ -328,7 +328,7 @@ impl ShardRecoveryJob<'_> {
         let copy =
             ShardDir::open(self.disk.clone(), Self::scratch_dir("replica")).map_err(self.io_error())?;
         copy_checkpoint(group, &self.replica_dir()?, &copy).map_err(self.io_error())?;
-        replay(group, &copy, checkpoint(), &mut |machine| {
+        replay_and_checkpoint(group, &copy, checkpoint(), &mut |machine| {
             let start = machine.meta().position.unwrap_or_default();
             local.after(start).try_for_each(|(position, batch)| apply(machine, position, &batch))
         })?;
@@ -346,7 +346,7 @@ impl ShardRecoveryJob<'_> {
             self.directory.groups().map(|shard| shard.group).filter(|group| *group != self.request.group)
         {
             let ledger = self.restore_base(group)?;
-            replay(
+            replay_and_checkpoint(
                 group,
                 &ledger,
                 (self.scratch_mark(), self.directory.skipped_in(group)),
@@ -360,7 +360,7 @@ impl ShardRecoveryJob<'_> {
                     Ok(())
                 },
             )?;
-            self.clear(&Self::scratch_dir(&group.to_string()))?;
+            self.remove_scratch_dir(&Self::scratch_dir(&group.to_string()))?;
         }
         Ok(collector.finish())
     }
@@ -376,26 +376,33 @@ impl ShardRecoveryJob<'_> {
         // The term is one in which this node has voted, and the index leaves a gap after every surviving entry.
         let position = LogPosition {
             term: last.term,
-            index: last.index.max(self.logs.archive_end(group)?) + GAP_ENTRIES,
+            index: last.index.max(self.logs.archive_end(group)?) + NEW_LOG_INDEX_GAP,
         };
         let node =
             self.directory.node(config.node_id()).ok_or_else(|| reject("this node is not in the cluster"))?;
         let voters = [(config.node_id(), fen_raft::Peer { address: node.peer_address.clone() })].into();
-        replay(group, ledger, (SnapshotMark::at(position, &voters), Vec::new()), &mut |machine| {
-            for command in &plan.commands {
-                apply_command(machine, command, position, self.request.until).map_err(self.io_error())?;
-            }
-            if machine.books().digest() == plan.digest {
-                return Ok(());
-            }
-            Err(reject("the recovered ledger differs from the one that was calculated: nothing was changed"))
-        })?;
+        replay_and_checkpoint(
+            group,
+            ledger,
+            (SnapshotMark::at(position, &voters), Vec::new()),
+            &mut |machine| {
+                for command in &plan.commands {
+                    apply_command(machine, command, position, self.request.until).map_err(self.io_error())?;
+                }
+                if machine.books().digest() == plan.digest {
+                    return Ok(());
+                }
+                Err(reject(
+                    "the recovered ledger differs from the one that was calculated: nothing was changed",
+                ))
+            },
+        )?;
         let archive = config.archive.as_ref().map_or(Path::new(""), |archive| &archive.directory);
         let archive = fen_objects::absolute(archive).map_err(file_error(archive))?;
         let keys = ArchiveSource { archive, cluster: self.manifest.cluster.clone() };
         keys.write_to_node(&config.data).map_err(self.io_error())?;
         let current = self.replica_dir()?;
-        let next = current.successor().map_err(self.io_error())?;
+        let next = current.next_checkpoint_dir().map_err(self.io_error())?;
         copy_checkpoint(group, ledger, &next).and_then(|()| next.activate(&current)).map_err(self.io_error())
     }
 }
@@ -406,7 +413,7 @@ fn apply_command(
     position: LogPosition,
     log_time: u64,
 ) -> io::Result<()> {
-    let mut packer = Packer::default();
+    let mut packer = EntryBatchPacker::default();
     packer.add(command);
     let batch =
         EntryBatch { timestamp: machine.shard().book().clock().get(), body: packer.finish_at(log_time) };
@@ -417,5 +424,5 @@ fn apply_command(
 fn copy_checkpoint(group: u32, from: &ShardDir, to: &ShardDir) -> io::Result<()> {
     let snapshot = point_in_time::open_machine(group, from)?.state_snapshot()?;
     let snapshot = snapshot.ok_or_else(|| io::Error::other(format!("shard {group} has no checkpoint")))?;
-    install::unpack(&*snapshot.content, to, &to.journal()?, None)
+    install::unpack_snapshot(&*snapshot.content, to, &to.journal()?, None)
 }

@@ -2,12 +2,12 @@
 //! files no backup needs.
 
 use super::point_in_time::{
-    ArchivedLog, LogStart, LogStarts, RestorePoint, archive_disk, starts, verify_file,
+    ArchivedLog, LogStart, LogStarts, RestorePoint, archive_disk, log_starts_after_backup, verify_file,
 };
 use super::splits::{LoggedSplit, splits_in};
 use super::{BackupDirectory, BackupError};
-use crate::directory::{COPY_INDEX, SplitEvent};
-use crate::node::log_archive::{ArchivePosition, Catalogue, Chain, has_diverged};
+use crate::directory::{SHARD_COPY_LOG_INDEX, SplitEvent};
+use crate::node::log_archive::{ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, has_diverged};
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{LogOwner, LogRange};
@@ -38,7 +38,7 @@ pub struct RestorableSpan {
 
 /// Verifies the files that follow each backup. Files that several backups share are read once.
 #[derive(Default)]
-struct Verifier {
+struct ArchivedLogVerifier {
     /// The files that are known to continue the file before them, by group.
     linked: BTreeSet<(u32, LogRange)>,
     errors: BTreeSet<String>,
@@ -46,7 +46,7 @@ struct Verifier {
     splits: BTreeMap<LogRange, Vec<LoggedSplit>>,
 }
 
-impl Verifier {
+impl ArchivedLogVerifier {
     /// Returns the starts of the shards that splits created after a backup, and the log time of the first split that a
     /// restore cannot reproduce.
     fn new_shards(
@@ -68,7 +68,9 @@ impl Verifier {
             };
             for split in splits.iter().filter(|split| split.index > start.index) {
                 if let Some(copy) = split.copy() {
-                    added.entry(copy.group).or_insert(LogStart { index: COPY_INDEX, latest: split.time });
+                    added
+                        .entry(copy.group)
+                        .or_insert(LogStart { index: SHARD_COPY_LOG_INDEX, latest: split.time });
                 } else if split.event == SplitEvent::Requested {
                     requested_at = split.time;
                 } else if let SplitEvent::Open(group) = split.event
@@ -90,7 +92,7 @@ impl Verifier {
         start: LogStart,
     ) -> Result<u64, BackupError> {
         let log = ArchivedLog::find(disk, owner, start)?;
-        let mut chain = Chain::after(GroupId(owner.group), start.index, start.latest);
+        let mut chain = VerifiedLogChain::after(GroupId(owner.group), start.index, start.latest);
         let mut until = start.latest;
         for file in log.anchor.iter().chain(&log.files) {
             let touches_backup = file.first <= start.index + 1;
@@ -118,7 +120,7 @@ impl Verifier {
 ///
 /// # Errors
 /// Returns an error if a file cannot be read or no backup can be rolled forward from an archive.
-pub fn span(
+pub fn find_restorable_span(
     backup_dir: impl Into<BackupDirectory>,
     archive: &Path,
     prune: bool,
@@ -134,11 +136,11 @@ pub fn span(
     })?;
     let disk = archive_disk(archive)?;
     let mut span = RestorableSpan::default();
-    let mut verifier = Verifier::default();
+    let mut verifier = ArchivedLogVerifier::default();
     // The first entry of each group's log that some backup needs. That includes its own last entry, which ties it to the archive.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
     for manifest in manifests.iter().filter(|manifest| manifest.cluster == cluster) {
-        let Some(starts) = starts(&backup_dir, manifest)? else { continue };
+        let Some(starts) = log_starts_after_backup(&backup_dir, manifest)? else { continue };
         let (added, mut until) = verifier.new_shards(&*disk, id, &starts)?;
         let from = starts.values().map(|start| start.latest).max().unwrap_or(0);
         for (group, start) in starts.iter().chain(&added) {
@@ -172,7 +174,7 @@ pub fn span(
     span.is_removed = prune && span.diverged.is_empty() && verifier.errors.is_empty();
     for (group, first) in needed {
         let owner = LogOwner { cluster: id, group };
-        let mut catalogue = Catalogue::open(&*disk, owner)?;
+        let mut catalogue = LogArchiveCatalogue::open(&*disk, owner)?;
         for file in catalogue.ranges() {
             let old = u64::from(file.last < first);
             (span.files, span.bytes) = (span.files + 1, span.bytes + file.bytes);

@@ -28,7 +28,7 @@ impl BackupStorage {
     }
 
     /// Returns the bucket and the path within it, or `None` for a file system.
-    fn object<'a>(&'a self, path: &'a Path) -> io::Result<Option<(&'a dyn Bucket, &'a Path)>> {
+    fn bucket_and_path<'a>(&'a self, path: &'a Path) -> io::Result<Option<(&'a dyn Bucket, &'a Path)>> {
         match &self.bucket {
             None => Ok(None),
             Some(Ok(bucket)) => {
@@ -54,12 +54,12 @@ impl BackupStorage {
     }
 
     pub(super) fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        self.object(path)?.map_or_else(|| fs::read(path), |(bucket, key)| bucket.get(key))
+        self.bucket_and_path(path)?.map_or_else(|| fs::read(path), |(bucket, key)| bucket.get(key))
     }
 
     /// Reads the start of a file that has at least this many bytes.
     pub(super) fn read_start(&self, path: &Path, bytes: u64) -> io::Result<Vec<u8>> {
-        if let Some((bucket, key)) = self.object(path)? {
+        if let Some((bucket, key)) = self.bucket_and_path(path)? {
             return bucket.get_range(key, 0..bytes);
         }
         let mut start = Vec::new();
@@ -68,7 +68,7 @@ impl BackupStorage {
     }
 
     pub(super) fn size(&self, path: &Path) -> io::Result<u64> {
-        match self.object(path)? {
+        match self.bucket_and_path(path)? {
             Some((bucket, key)) => bucket.size(key),
             None => Ok(fs::metadata(path)?.len()),
         }
@@ -86,19 +86,19 @@ impl BackupStorage {
 
     /// Returns the names at the top of the directory.
     pub(super) fn names(&self) -> io::Result<Vec<String>> {
-        if let Some((bucket, key)) = self.object(&self.root)? {
+        if let Some((bucket, key)) = self.bucket_and_path(&self.root)? {
             return bucket.list(key);
         }
         fs::read_dir(&self.root)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     }
 
     pub(super) fn remove(&self, path: &Path) -> io::Result<()> {
-        self.object(path)?.map_or_else(|| fs::remove_file(path), |(bucket, key)| bucket.remove(key))
+        self.bucket_and_path(path)?.map_or_else(|| fs::remove_file(path), |(bucket, key)| bucket.remove(key))
     }
 
     /// Writes a file atomically and durably.
     pub(super) fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
-        if let Some((bucket, key)) = self.object(path).map_err(file_error(path))? {
+        if let Some((bucket, key)) = self.bucket_and_path(path).map_err(file_error(path))? {
             return bucket.put(key, bytes).map_err(file_error(path));
         }
         let directory = path.parent().unwrap_or(Path::new("."));

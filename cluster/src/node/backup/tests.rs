@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use super::{Manifest, ShardPart, VERSION};
+use super::{MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::machine::tests::{BANK, account, apply, customer, machine, pay};
@@ -15,13 +15,13 @@ use zerocopy::IntoBytes as _;
 fn snapshot(behaviour: u16) -> Vec<u8> {
     let mut machine = machine();
     if behaviour > INITIAL_BEHAVIOUR {
-        apply(&mut machine, 1, steps::kind::BEHAVE, &behaviour.to_le_bytes());
+        apply(&mut machine, 1, steps::kind::ACTIVATE_BEHAVIOUR, &behaviour.to_le_bytes());
     }
     apply(&mut machine, 2, kind::CREATE_ACCOUNTS, [account(BANK), account(customer(5))].as_bytes());
     let payments = [pay(1, customer(5), TransferFlags::NONE), pay(2, customer(5), TransferFlags::PENDING)];
     apply(&mut machine, 3, kind::CREATE_TRANSFERS, payments.as_bytes());
     let payment = Transfer { debit_account_id: customer(5), ..pay(3, customer(9), TransferFlags::NONE) };
-    apply(&mut machine, 4, steps::kind::OUT, steps::mark_cross_shard(&payment, 2).as_bytes());
+    apply(&mut machine, 4, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
 
     let members = [(NodeId(1), Peer { address: "127.0.0.1:7101".to_owned() })];
     let mut written = machine.checkpoint(SnapshotMark::bootstrap(&members.into()).unwrap()).unwrap();
@@ -49,11 +49,11 @@ fn snapshot_and_backup_bytes_are_stable_per_format_version() {
         );
     }
     let manifest = Manifest {
-        version: VERSION,
+        version: MANIFEST_FORMAT_VERSION,
         cluster: "0000000000000000000000000c0ffee0".to_owned(),
         directory: super::hash_of(b"directory"),
-        shards: vec![ShardPart { group: 1, contents: super::hash_of(b"contents") }],
+        shards: vec![ManifestShardEntry { group: 1, contents: super::hash_of(b"contents") }],
     };
     let text = serde_json::to_vec_pretty(&manifest).unwrap();
-    fen_kept::formats::assert_unchanged(&format!("backup {VERSION}"), &[&text]);
+    fen_kept::formats::assert_unchanged(&format!("backup {MANIFEST_FORMAT_VERSION}"), &[&text]);
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 /// Timeout for an attempt that starts with the known leader.
 pub(super) const KNOWN_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 /// A leader that responds more slowly is not recorded, because its next response might miss that timeout.
-const LATENCY_MAX: Duration = Duration::from_millis(250);
+const KNOWN_LEADER_LATENCY_MAX: Duration = Duration::from_millis(250);
 
 /// See the module documentation. Clones share state.
 #[derive(Clone, Default)]
@@ -26,7 +26,7 @@ impl KnownLeaders {
 
     /// Records that a shard's leader has responded after `latency`.
     pub(super) fn record(&self, group: GroupId, leader: NodeId, latency: Duration) {
-        if latency <= LATENCY_MAX {
+        if latency <= KNOWN_LEADER_LATENCY_MAX {
             self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(group, leader);
         }
     }

@@ -9,10 +9,10 @@ use super::leaders::{KNOWN_LEADER_TIMEOUT, KnownLeaders};
 use super::streams::StreamKey;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
-use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX, kind};
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX, kind};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records;
@@ -24,9 +24,9 @@ use tokio::time::Instant;
 use zerocopy::{Immutable, IntoBytes};
 
 /// Timeout for one attempt on the other shard.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
+const STEP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay between attempts.
-const RETRY_DELAY: Duration = Duration::from_millis(10);
+const STEP_RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// The responses of target shards, which the source shard records in its log.
 #[derive(Default)]
@@ -58,14 +58,14 @@ enum Destination<'a> {
 /// Submits the steps of one source shard. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct StepSender {
-    router: Router,
+    router: ShardRouter,
     proposer: Proposer,
     source: u32,
     leaders: KnownLeaders,
 }
 
 impl StepSender {
-    pub(super) fn new(router: Router, proposer: Proposer) -> Self {
+    pub(super) fn new(router: ShardRouter, proposer: Proposer) -> Self {
         let source = proposer.group().id().0;
         Self { router, proposer, source, leaders: KnownLeaders::default() }
     }
@@ -78,7 +78,10 @@ impl StepSender {
     ) -> Result<Acknowledgements, ServeError> {
         let target = Destination::Target(key, transfers);
         Ok(if key.awaits_decision {
-            Acknowledgements { decisions: self.deliver(target, transfers).await?, ended: Vec::new() }
+            Acknowledgements {
+                decisions: self.deliver_incoming_legs(target, transfers).await?,
+                ended: Vec::new(),
+            }
         } else {
             Acknowledgements { decisions: Vec::new(), ended: self.resolve_legs(target, transfers).await? }
         })
@@ -87,14 +90,15 @@ impl StepSender {
     /// Records responses in the source shard's log. The commands are submitted together, so that they share a
     /// log entry.
     pub(super) async fn record(&self, responses: &Acknowledgements) -> Result<(), ServeError> {
-        let decided = responses.decisions.chunks(STEP_MAX).map(|chunk| self.record_decisions(chunk));
-        let ended = responses.ended.chunks(STEP_MAX).map(|chunk| self.record_ends(chunk));
+        let decided =
+            responses.decisions.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_decisions(chunk));
+        let ended = responses.ended.chunks(TRANSFERS_PER_STEP_MAX).map(|chunk| self.record_ends(chunk));
         let (decided, ended) = join(join_all(decided), join_all(ended)).await;
         decided.into_iter().chain(ended).collect()
     }
 
     async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
-        let (_, failing) = self.run_step(Destination::Source, kind::DECIDE, decisions).await?;
+        let (_, failing) = self.run_step(Destination::Source, kind::DECIDE_ON_SOURCE, decisions).await?;
         for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
             tracing::error!(
                 transfer = decision.id.get(),
@@ -105,9 +109,12 @@ impl StepSender {
     }
 
     async fn record_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
-        self.submit_with_retry(Destination::Source, &command(Destination::Source, kind::ENDED, ids))
-            .await
-            .map(drop)
+        self.submit_with_retry(
+            Destination::Source,
+            &encode_step_command(Destination::Source, kind::RECORD_LEG_END_ON_SOURCE, ids),
+        )
+        .await
+        .map(drop)
     }
 
     fn group(&self, destination: Destination<'_>) -> GroupId {
@@ -127,7 +134,7 @@ impl StepSender {
     /// Sends a request to a shard's leader, directly if it is known.
     async fn attempt(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
         let (leader, started) = (self.leaders.take(group), Instant::now());
-        let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { ATTEMPT_TIMEOUT };
+        let timeout = if leader.is_some() { KNOWN_LEADER_TIMEOUT } else { STEP_ATTEMPT_TIMEOUT };
         let response = self.router.request_via(leader, group, request, started + timeout).await?;
         // The router tries this node first anyway.
         if response.leader != self.router.node() {
@@ -149,7 +156,7 @@ impl StepSender {
                 return Ok(None);
             }
             let error = match self.attempt(group, &request).await {
-                Ok(response) if response.is_empty() && command.kind != kind::ENDED => {
+                Ok(response) if response.is_empty() && command.kind != kind::RECORD_LEG_END_ON_SOURCE => {
                     ServeError::Unavailable("the command was skipped".to_owned())
                 }
                 Ok(response) => return Ok(Some(response)),
@@ -164,7 +171,7 @@ impl StepSender {
             if !self.proposer.group().status().is_leader {
                 return Err(error);
             }
-            tokio::time::sleep(RETRY_DELAY).await;
+            tokio::time::sleep(STEP_RETRY_DELAY).await;
         }
     }
 
@@ -177,12 +184,12 @@ impl StepSender {
         command_kind: u16,
         steps: &[T],
     ) -> Result<(Bytes, Vec<usize>), ServeError> {
-        let single = |step: &T| command(destination, command_kind, std::slice::from_ref(step));
+        let single = |step: &T| encode_step_command(destination, command_kind, std::slice::from_ref(step));
         let (group, directory) = (self.group(destination), self.router.directory());
         let is_known_to_fail = directory.has_skipped_commands(group)
             && steps.iter().any(|step| directory.fails_at(group, &single(step)));
         if !is_known_to_fail {
-            let batch = command(destination, command_kind, steps);
+            let batch = encode_step_command(destination, command_kind, steps);
             if let Some(response) = self.submit_with_retry(destination, &batch).await? {
                 return Ok((response, Vec::new()));
             }
@@ -198,17 +205,17 @@ impl StepSender {
     }
 
     /// Sends the incoming legs to the target shard and returns its decisions.
-    async fn deliver(
+    async fn deliver_incoming_legs(
         &self,
         target: Destination<'_>,
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<LegDecision>, ServeError> {
         let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
-        let (mut decisions, failing) = self.run_step(target, kind::IN, &requested).await?;
+        let (mut decisions, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, &requested).await?;
         if !failing.is_empty() {
             decisions = self.abort_failing(target, &mut requested, (decisions, failing)).await?;
         }
-        let decisions = steps::copy::<LegDecision>(&decisions).unwrap_or_default();
+        let decisions = steps::copy_unaligned_records::<LegDecision>(&decisions).unwrap_or_default();
         if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {
             return Err(ServeError::Unavailable("cannot decode the target shard's decisions".to_owned()));
         }
@@ -228,7 +235,8 @@ impl StepSender {
         let mut decisions = BytesMut::from(&decisions[..]);
         for transfer in &aborted {
             tracing::error!(transfer = transfer.id.get(), "payment fails on the payee's shard; aborting it");
-            let abandon = command(target, kind::ABANDON, std::slice::from_ref(transfer));
+            let abandon =
+                encode_step_command(target, kind::ABANDON_LEG_ON_TARGET, std::slice::from_ref(transfer));
             let response = self.submit_with_retry(target, &abandon).await?;
             let fails = || ServeError::Unavailable("aborting the payment also failed".to_owned());
             decisions.extend_from_slice(&response.ok_or_else(fails)?);
@@ -245,11 +253,13 @@ impl StepSender {
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<TransferId>, ServeError> {
         let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
-            Stage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
-            Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(transfer.transfer.id),
+            CrossShardStage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
+            CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => {
+                LegEnd::void(transfer.transfer.id)
+            }
         };
         let ends: Vec<LegEnd> = transfers.iter().map(leg_end).collect();
-        let (response, failing) = self.run_step(target, kind::END, &ends).await?;
+        let (response, failing) = self.run_step(target, kind::END_LEG_ON_TARGET, &ends).await?;
         let results = records::unpack_results(&response).unwrap_or_default();
         let mut resolved = Vec::new();
         let succeeded = ends.iter().enumerate().filter(|(index, _)| !failing.contains(index));
@@ -270,7 +280,11 @@ impl StepSender {
 }
 
 /// Encodes a step. One for the target shard names the pair of shards whose clearing account it uses.
-fn command<T: IntoBytes + Immutable>(destination: Destination<'_>, kind: u16, steps: &[T]) -> PackedCommand {
+fn encode_step_command<T: IntoBytes + Immutable>(
+    destination: Destination<'_>,
+    kind: u16,
+    steps: &[T],
+) -> PackedCommand {
     let body = match destination {
         Destination::Source => Bytes::copy_from_slice(steps.as_bytes()),
         Destination::Target(key, _) => steps::encode_step(key.pair, steps),

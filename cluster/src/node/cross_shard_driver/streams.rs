@@ -14,8 +14,8 @@
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
 
 use crate::directory::Directory;
-use crate::shard::cross_shard_transfer::steps::STEP_MAX;
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::{Home, home};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, VecDeque};
@@ -54,7 +54,7 @@ impl StreamKey {
             to: slot.and_then(|slot| directory.shard_of(slot)).unwrap_or(GroupId(transfer.target)),
             is_payee_moving: slot.is_some_and(|slot| directory.is_moving(slot)),
             pair: (transfer.source(local_shard), transfer.target),
-            awaits_decision: transfer.stage() == Stage::Out,
+            awaits_decision: transfer.stage() == CrossShardStage::Out,
         }
     }
 }
@@ -64,7 +64,7 @@ pub(super) type StepRequest = (StreamKey, Vec<CrossShardTransfer>);
 
 /// The streams of one source shard.
 #[derive(Default)]
-pub(super) struct Streams {
+pub(super) struct CrossShardStreams {
     waiting: BTreeMap<StreamKey, VecDeque<CrossShardTransfer>>,
     /// The streams with a request in flight, and the round that sent it.
     in_flight: BTreeMap<StreamKey, RequestRound>,
@@ -79,7 +79,7 @@ struct RequestRound {
     response_delay: Duration,
 }
 
-impl Streams {
+impl CrossShardStreams {
     pub(super) fn push(&mut self, key: StreamKey, transfer: CrossShardTransfer) {
         self.waiting.entry(key).or_default().push_back(transfer);
     }
@@ -112,7 +112,7 @@ impl Streams {
 
     /// Returns the time from `now_ns` on the wall clock to the end of the interval that the waiting transfers
     /// call for, or `None` if they need no pacing.
-    pub(super) fn pause(&self, now_ns: u64) -> Option<Duration> {
+    pub(super) fn time_to_interval_end(&self, now_ns: u64) -> Option<Duration> {
         let idle = self.waiting.iter().filter(|(key, _)| !self.in_flight.contains_key(*key));
         let small_requests = idle.filter(|(_, queue)| queue.len() < SMALL_REQUEST_TRANSFERS).count() as u64;
         let interval_ms = (small_requests.saturating_sub(1) * PAUSE_PER_REQUEST_MS).min(PAUSE_MS_MAX);
@@ -124,7 +124,11 @@ impl Streams {
 
 /// Removes the transfers of one request from a queue. They are not copied if they all fit.
 fn take_request(queue: &mut VecDeque<CrossShardTransfer>) -> Vec<CrossShardTransfer> {
-    if queue.len() <= STEP_MAX { std::mem::take(queue).into() } else { queue.drain(..STEP_MAX).collect() }
+    if queue.len() <= TRANSFERS_PER_STEP_MAX {
+        std::mem::take(queue).into()
+    } else {
+        queue.drain(..TRANSFERS_PER_STEP_MAX).collect()
+    }
 }
 
 #[cfg(test)]
@@ -136,19 +140,19 @@ mod tests {
         StreamKey { to: GroupId(target), is_payee_moving: false, pair: (1, target), awaits_decision: true }
     }
 
-    fn push(streams: &mut Streams, target: u32) {
-        streams.push(key(target), CrossShardTransfer::out(Transfer::default(), target));
+    fn push(streams: &mut CrossShardStreams, target: u32) {
+        streams.push(key(target), CrossShardTransfer::new_reserved(Transfer::default(), target));
     }
 
     /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
     fn count_requests(shards: u32) -> usize {
-        let (mut streams, mut targets) = (Streams::default(), (2..=shards).cycle());
+        let (mut streams, mut targets) = (CrossShardStreams::default(), (2..=shards).cycle());
         let (mut requests, mut paused_until) = (0, Duration::ZERO);
         for now_ms in 0..1_000 {
             targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
             let now = Duration::from_millis(now_ms);
             if now >= paused_until {
-                paused_until = now + streams.pause(now_ms * 1_000_000).unwrap_or_default();
+                paused_until = now + streams.time_to_interval_end(now_ms * 1_000_000).unwrap_or_default();
                 let round = streams.start_round();
                 requests += round.len();
                 for (key, _) in round {
@@ -170,25 +174,25 @@ mod tests {
 
     #[test]
     fn responses_of_an_unpaced_round_wait_for_its_last() {
-        let mut streams = Streams::default();
+        let mut streams = CrossShardStreams::default();
         for target in [2, 3] {
             (0..512).for_each(|_| push(&mut streams, target));
         }
-        assert_eq!(streams.pause(0), None);
+        assert_eq!(streams.time_to_interval_end(0), None);
         assert!(streams.start_round().iter().all(|(_, transfers)| transfers.len() == 512));
         assert_eq!([2, 3].map(|target| streams.finish(key(target)).as_millis()), [12, 0]);
     }
 
     #[test]
     fn unresponsive_stream_delays_only_its_first_round() {
-        let mut streams = Streams::default();
+        let mut streams = CrossShardStreams::default();
         push(&mut streams, 2);
         push(&mut streams, 3);
         assert_eq!(streams.start_round().len(), 2);
         assert_eq!(streams.finish(key(3)), Duration::from_millis(4));
         push(&mut streams, 2);
         push(&mut streams, 3);
-        assert_eq!(streams.pause(0), None);
+        assert_eq!(streams.time_to_interval_end(0), None);
         let round = streams.start_round();
         assert_eq!(round.iter().map(|(key, _)| key.to.0).collect::<Vec<_>>(), [3]);
         assert_eq!(streams.finish(key(3)), Duration::ZERO);

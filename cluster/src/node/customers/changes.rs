@@ -13,7 +13,8 @@ use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
 use crate::shard::books::CustomerView;
 use crate::shard::customer_records::{
-    CONFLICT, CustomerRecords, KIND, RecordId, RecordWrite, RecordsCommand, StoredRecord,
+    CustomerRecordId, CustomerRecords, RECORDS_COMMAND_KIND, RecordWrite, RecordsCommand, StoredRecord,
+    VERSION_CONFLICT_RESPONSE,
 };
 use bytes::Bytes;
 use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, purpose};
@@ -27,14 +28,14 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Writes, and the keys that must be on a quorum before they are proposed.
 #[derive(Default)]
-pub(super) struct WritePlan {
+pub(super) struct CustomerWritePlan {
     pub(super) command: RecordsCommand,
     pub(super) keys: Vec<StoredKey>,
 }
 
-impl WritePlan {
+impl CustomerWritePlan {
     /// Replaces a record with an entry that has a later version.
-    pub(super) fn put(&mut self, records: &CustomerRecords, id: RecordId, entry: &SealedEntry) {
+    pub(super) fn put(&mut self, records: &CustomerRecords, id: CustomerRecordId, entry: &SealedEntry) {
         let key = StoredKey { record: id, version: entry.version, key: entry.key() };
         let same_key = records.live(id).filter(|current| current.key_id == key.id());
         if same_key.is_none() {
@@ -53,7 +54,7 @@ impl WritePlan {
     /// Erases a customer, with at least this version.
     pub(super) fn erase(&mut self, records: &CustomerRecords, customer: u64, version_min: u64) {
         let latest = records.of_customer(customer).map(|(_, record)| record.version).max().unwrap_or(0);
-        let (id, version) = (RecordId::details(customer), version_min.max(latest.saturating_add(1)));
+        let (id, version) = (CustomerRecordId::details(customer), version_min.max(latest.saturating_add(1)));
         let record = StoredRecord::tombstone(version);
         self.command.writes.push(RecordWrite { id, expected_version: records.version(id), record });
     }
@@ -64,7 +65,7 @@ pub(super) fn missing_name(customer: u64) -> ServeError {
 }
 
 impl NodeContext {
-    /// Serves a `LeaderRequest::Change`.
+    /// Serves a `CustomerLeaderRequest::Change`.
     pub(super) async fn change_records(
         self: &Arc<Self>,
         group: GroupId,
@@ -79,12 +80,12 @@ impl NodeContext {
                 CustomerRequest::Change(changes) => {
                     let changes = changes
                         .iter()
-                        .map(|(customer, fields)| (RecordId::details(*customer), fields.clone()));
+                        .map(|(customer, fields)| (CustomerRecordId::details(*customer), fields.clone()));
                     let changes = changes.collect();
                     self.plan_changes(group, &view, changes).await?
                 }
                 CustomerRequest::Explain { payment, payer, text } => {
-                    let id = RecordId { customer: *payer, payment: Some(*payment) };
+                    let id = CustomerRecordId { customer: *payer, payment: Some(*payment) };
                     self.plan_changes(group, &view, vec![(id, purpose(*payer, text))]).await?
                 }
                 CustomerRequest::Erase(customer) => self.plan_erasure(&view, *customer)?,
@@ -105,7 +106,8 @@ impl NodeContext {
             return Ok(Some(CustomerReply::Done { missing: Vec::new() }));
         };
         let records = self.replica_view(group).await?.records;
-        let version = records.get(RecordId::details(*customer)).map_or(0, |record| record.erased_version);
+        let version =
+            records.get(CustomerRecordId::details(*customer)).map_or(0, |record| record.erased_version);
         Ok(Some(CustomerReply::Done { missing: self.destroy_keys(group, *customer, version).await }))
     }
 
@@ -114,8 +116,8 @@ impl NodeContext {
         (self.router.clocks().now() / 1_000) << 8
     }
 
-    fn plan_erasure(&self, view: &CustomerView, customer: u64) -> Result<WritePlan, ServeError> {
-        let id = RecordId::details(customer);
+    fn plan_erasure(&self, view: &CustomerView, customer: u64) -> Result<CustomerWritePlan, ServeError> {
+        let id = CustomerRecordId::details(customer);
         if !view.serves(id.slot()) {
             return Err(ServeError::Busy);
         }
@@ -124,7 +126,7 @@ impl NodeContext {
                 "customer {customer} has no entry in the customer file"
             )));
         }
-        let mut plan = WritePlan::default();
+        let mut plan = CustomerWritePlan::default();
         plan.erase(&view.records, customer, self.version_now());
         Ok(plan)
     }
@@ -134,15 +136,17 @@ impl NodeContext {
         &self,
         group: GroupId,
         view: &CustomerView,
-        changes: Vec<(RecordId, CustomerDetails)>,
-    ) -> Result<WritePlan, ServeError> {
-        let (records, ids): (_, Vec<RecordId>) = (&view.records, changes.iter().map(|(id, _)| *id).collect());
+        changes: Vec<(CustomerRecordId, CustomerDetails)>,
+    ) -> Result<CustomerWritePlan, ServeError> {
+        let (records, ids): (_, Vec<CustomerRecordId>) =
+            (&view.records, changes.iter().map(|(id, _)| *id).collect());
         if !ids.iter().all(|id| view.serves(id.slot())) {
             return Err(ServeError::Busy);
         }
         let mut entries = self.sealed_entries(group, records, &ids).await?;
-        let (mut plan, failed) =
-            (WritePlan::default(), |error: std::io::Error| ServeError::Unavailable(error.to_string()));
+        let (mut plan, failed) = (CustomerWritePlan::default(), |error: std::io::Error| {
+            ServeError::Unavailable(error.to_string())
+        });
         for (id, fields) in changes {
             let existing = entries.remove(&id);
             if existing.is_none() && id.payment.is_none() && records.live(id).is_some() {
@@ -161,7 +165,7 @@ impl NodeContext {
             }
             if current.as_ref() != Some(&details) {
                 // A payment text must be later than any erasure of its payer, or its key would be destroyed.
-                let latest = records.version(id).max(records.version(RecordId::details(id.customer)));
+                let latest = records.version(id).max(records.version(CustomerRecordId::details(id.customer)));
                 let version = self.version_now().max(latest.saturating_add(1));
                 plan.put(
                     records,
@@ -177,14 +181,15 @@ impl NodeContext {
     pub(super) async fn commit_records(
         self: &Arc<Self>,
         group: GroupId,
-        plan: WritePlan,
+        plan: CustomerWritePlan,
     ) -> Result<(), ServeError> {
         self.replicate_keys(group, &plan.keys).await?;
         if plan.command.writes.is_empty() && !plan.command.completes_migration {
             return Ok(());
         }
-        let request = PeerRequest::Submit(PackedCommand { kind: KIND, body: plan.command.encode() });
+        let request =
+            PeerRequest::Submit(PackedCommand { kind: RECORDS_COMMAND_KIND, body: plan.command.encode() });
         let response = self.router.request(group, &request, Instant::now() + COMMIT_TIMEOUT).await?;
-        if response.bytes == CONFLICT { Err(ServeError::Busy) } else { Ok(()) }
+        if response.bytes == VERSION_CONFLICT_RESPONSE { Err(ServeError::Busy) } else { Ok(()) }
     }
 }

@@ -9,8 +9,8 @@
 //! the key. File names are fixed, so a copy that only adds and replaces files loses the key as well. A leader that
 //! lacks a live key leaves it in the file. The files are encrypted if the archive is.
 
-use super::KEYS_DIR;
-use super::key_ring::{KeyRef, ROW_BYTES, StoredKey};
+use super::CUSTOMER_KEYS_DIR;
+use super::key_ring::{KEY_ROW_BYTES, KeyRef, StoredKey};
 use crate::node::log_archive;
 use fen_book::home::Slot;
 use fen_raft::GroupId;
@@ -25,12 +25,12 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The number of files per shard.
-pub(super) const FILES: u16 = 64;
+pub(super) const KEY_FILES_PER_SHARD: u16 = 64;
 const SOURCE_FILE: &str = "source";
 
 /// Returns the number of the file that has a slot's keys.
-pub(super) fn file_of(slot: Slot) -> u16 {
-    slot.number() % FILES
+pub(super) fn key_file_number(slot: Slot) -> u16 {
+    slot.number() % KEY_FILES_PER_SHARD
 }
 
 /// The archive of the cluster that this one was restored from or follows.
@@ -48,7 +48,7 @@ impl ArchiveSource {
 
     /// Records the source in a node's data directory.
     pub(crate) fn write_to_node(&self, data: &Path) -> io::Result<()> {
-        self.write(&data.join(KEYS_DIR))
+        self.write(&data.join(CUSTOMER_KEYS_DIR))
     }
 
     pub(super) fn write(&self, keys_dir: &Path) -> io::Result<()> {
@@ -64,7 +64,7 @@ impl ArchiveSource {
 }
 
 fn decode_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
-    bytes.chunks(ROW_BYTES).filter_map(StoredKey::decode)
+    bytes.chunks(KEY_ROW_BYTES).filter_map(StoredKey::decode)
 }
 
 /// Returns those of the keys that this node's source has. An unreadable source has none.
@@ -72,8 +72,8 @@ pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Ve
     let Some(source) = ArchiveSource::read(keys_dir) else { return Vec::new() };
     let Ok(cluster) = u128::from_str_radix(&source.cluster, 16) else { return Vec::new() };
     let Ok(disk) = fen_objects::open_archive(&source.archive) else { return Vec::new() };
-    let root = Path::new(&format!("{cluster:032x}")).join(KEYS_DIR);
-    let files: BTreeSet<u16> = wanted.iter().map(|key| file_of(key.record.slot())).collect();
+    let root = Path::new(&format!("{cluster:032x}")).join(CUSTOMER_KEYS_DIR);
+    let files: BTreeSet<u16> = wanted.iter().map(|key| key_file_number(key.record.slot())).collect();
     let mut found = Vec::new();
     for shard in log_archive::list(&*disk, &root).unwrap_or_default() {
         for file in &files {
@@ -98,7 +98,7 @@ impl ArchivedKeys {
         if log_archive::list(&*disk, Path::new(cluster)).map_err(io::Error::other)?.is_empty() {
             return Err(io::Error::other("the archive has no logs of this cluster"));
         }
-        let dir = Path::new(cluster).join(KEYS_DIR).join(group.0.to_string());
+        let dir = Path::new(cluster).join(CUSTOMER_KEYS_DIR).join(group.0.to_string());
         disk.create_dir(&dir)?;
         Ok(Self { disk, dir, node })
     }

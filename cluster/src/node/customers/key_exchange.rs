@@ -6,12 +6,12 @@
 
 use super::key_ring::{KeyRef, StoredKey};
 use super::protocol::{self, KeyRequest};
-use super::{key_archive, logs_records, run_blocking};
+use super::{key_archive, replicates_customer_records, run_blocking};
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
-use crate::shard::customer_records::{CustomerRecords, RecordId, slot_of};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of};
 use bytes::Bytes;
 use fen_customers::SealedEntry;
 use fen_net::NodeId;
@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The maximum number of keys in one message.
-pub(super) const KEYS_MAX: usize = 1_000;
+pub(super) const KEYS_PER_MESSAGE_MAX: usize = 1_000;
 
 impl NodeContext {
     pub(super) async fn serve_key_request(&self, request: KeyRequest) -> Result<Bytes, ServeError> {
@@ -73,9 +73,9 @@ impl NodeContext {
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
         let records = self.replica_view(group).await?.records;
-        let counting = self
-            .customers
-            .with_keys(move |ring| Ok(records.slots().map(|slot| ring.missing(&records, slot).len()).sum()));
+        let counting = self.customers.with_keys(move |ring| {
+            Ok(records.slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
+        });
         counting.await
     }
 
@@ -108,7 +108,7 @@ impl NodeContext {
         keys: &[StoredKey],
     ) -> Result<(), ServeError> {
         let voters = self.shard_voters(group);
-        for chunk in keys.chunks(KEYS_MAX) {
+        for chunk in keys.chunks(KEYS_PER_MESSAGE_MAX) {
             let mut sends = FuturesUnordered::new();
             for node in self.key_holders(group) {
                 let (context, request) = (self.clone(), KeyRequest::Store(chunk.to_vec()));
@@ -189,7 +189,7 @@ impl NodeContext {
 
     async fn fetch_from(&self, node: u64, wanted: Vec<KeyRef>) -> Result<(u64, Vec<StoredKey>), ServeError> {
         let mut found = Vec::new();
-        for chunk in wanted.chunks(KEYS_MAX) {
+        for chunk in wanted.chunks(KEYS_PER_MESSAGE_MAX) {
             found.extend(self.request_keys::<Vec<StoredKey>>(node, KeyRequest::Fetch(chunk.to_vec())).await?);
         }
         Ok((node, found))
@@ -200,8 +200,8 @@ impl NodeContext {
         &self,
         group: GroupId,
         records: &CustomerRecords,
-        ids: &[RecordId],
-    ) -> Result<BTreeMap<RecordId, SealedEntry>, ServeError> {
+        ids: &[CustomerRecordId],
+    ) -> Result<BTreeMap<CustomerRecordId, SealedEntry>, ServeError> {
         let wanted: Vec<KeyRef> =
             ids.iter().filter_map(|id| Some(KeyRef::of(*id, records.live(*id)?))).collect();
         if wanted.is_empty() {
@@ -209,11 +209,14 @@ impl NodeContext {
         }
         let mut keys = self.local_keys(wanted.clone()).await?;
         if keys.len() < wanted.len() {
-            let known: BTreeSet<RecordId> = keys.iter().map(|key| key.record).collect();
+            let known: BTreeSet<CustomerRecordId> = keys.iter().map(|key| key.record).collect();
             let missing = wanted.into_iter().filter(|key| !known.contains(&key.record)).collect();
             keys.extend(self.fetch_keys(group, missing).await?);
         }
-        Ok(keys.iter().filter_map(|key| Some((key.record, key.entry(records.live(key.record)?)))).collect())
+        Ok(keys
+            .iter()
+            .filter_map(|key| Some((key.record, key.to_sealed_entry(records.live(key.record)?))))
+            .collect())
     }
 
     async fn check_new_voters_have_keys(&self, group: GroupId, voters: Vec<u64>) -> Result<(), ServeError> {
@@ -234,14 +237,15 @@ impl NodeContext {
     }
 }
 
-impl Router {
+impl ShardRouter {
     /// Fails while one of a shard's future voters lacks customer keys that this node, the leader, has.
     pub(crate) fn check_customer_keys(
         &self,
         group: GroupId,
         voters: Vec<u64>,
     ) -> BoxFuture<'static, Result<(), ServeError>> {
-        let context = self.recent().context().filter(|_| logs_records(&self.directory()));
+        let context =
+            self.recent_activity().context().filter(|_| replicates_customer_records(&self.directory()));
         async move {
             match context {
                 Some(context) => context.check_new_voters_have_keys(group, voters).await,

@@ -6,7 +6,7 @@
 //! **Invariants.** A key is durable before [`KeyRing::insert`] returns. A destroyed key is overwritten in place.
 //! A corrupt row is cleared, and the key is fetched from another replica. A read creates no file.
 
-use crate::shard::customer_records::{CustomerRecords, RecordId, StoredRecord};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, StoredRecord};
 use bytes::Buf as _;
 use fen_book::home::Slot;
 use fen_customers::{EntryKey, EntryKind, SealedEntry};
@@ -18,19 +18,19 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-const FILE_NAME: &str = "keys";
-pub(super) const ROW_BYTES: usize = 64;
+const KEY_RING_FILE_NAME: &str = "keys";
+pub(super) const KEY_ROW_BYTES: usize = 64;
 const PAYLOAD_BYTES: usize = 57;
 
 /// Names a key without revealing it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) struct KeyRef {
-    pub(super) record: RecordId,
+    pub(super) record: CustomerRecordId,
     key_id: u64,
 }
 
 impl KeyRef {
-    pub(super) fn of(id: RecordId, record: &StoredRecord) -> Self {
+    pub(super) fn of(id: CustomerRecordId, record: &StoredRecord) -> Self {
         Self { record: id, key_id: record.key_id }
     }
 }
@@ -38,14 +38,14 @@ impl KeyRef {
 /// A record's key. It has no `Debug` implementation, so that it cannot be logged.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct StoredKey {
-    pub(super) record: RecordId,
+    pub(super) record: CustomerRecordId,
     /// The version of the record for which the key was introduced.
     pub(super) version: u64,
     pub(super) key: EntryKey,
 }
 
 /// Returns the kind and number to which a record's ciphertext is bound.
-pub(super) fn entry_id(id: RecordId) -> (EntryKind, u64) {
+pub(super) fn entry_id(id: CustomerRecordId) -> (EntryKind, u64) {
     id.payment.map_or((EntryKind::Customer, id.customer), |payment| (EntryKind::Payment, payment))
 }
 
@@ -68,27 +68,27 @@ impl StoredKey {
     }
 
     /// Combines the key with its record.
-    pub(super) fn entry(&self, record: &StoredRecord) -> SealedEntry {
+    pub(super) fn to_sealed_entry(&self, record: &StoredRecord) -> SealedEntry {
         SealedEntry::from_parts(entry_id(self.record), record.version, self.key, record.content.to_vec())
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
-        let mut row = Vec::with_capacity(ROW_BYTES);
+        let mut row = Vec::with_capacity(KEY_ROW_BYTES);
         self.record.encode(&mut row);
         row.extend_from_slice(&self.version.to_le_bytes());
         row.extend_from_slice(&self.key);
         let checksum = Sha256::digest(&row);
-        row.extend_from_slice(&checksum[..ROW_BYTES - PAYLOAD_BYTES]);
+        row.extend_from_slice(&checksum[..KEY_ROW_BYTES - PAYLOAD_BYTES]);
         row
     }
 
     /// Decodes a row. Returns `None` if it is free or corrupt.
     pub(super) fn decode(row: &[u8]) -> Option<Self> {
         let (mut payload, checksum) = row.split_at_checked(PAYLOAD_BYTES)?;
-        if Sha256::digest(payload)[..ROW_BYTES - PAYLOAD_BYTES] != *checksum {
+        if Sha256::digest(payload)[..KEY_ROW_BYTES - PAYLOAD_BYTES] != *checksum {
             return None;
         }
-        let (record, version) = (RecordId::decode(&mut payload)?, payload.try_get_u64_le().ok()?);
+        let (record, version) = (CustomerRecordId::decode(&mut payload)?, payload.try_get_u64_le().ok()?);
         Some(Self { record, version, key: payload.try_into().ok()? })
     }
 }
@@ -108,14 +108,14 @@ pub(super) struct KeyRing {
 impl KeyRing {
     pub(super) fn load(dir: &Path) -> io::Result<Self> {
         let mut ring = Self { dir: dir.to_owned(), ..Self::default() };
-        let bytes = match fs::read(dir.join(FILE_NAME)) {
+        let bytes = match fs::read(dir.join(KEY_RING_FILE_NAME)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(ring),
             read => read?,
         };
         let mut unusable = Vec::new();
-        for row in bytes.chunks(ROW_BYTES) {
+        for row in bytes.chunks(KEY_ROW_BYTES) {
             let offset = ring.end;
-            ring.end += ROW_BYTES as u64;
+            ring.end += KEY_ROW_BYTES as u64;
             match StoredKey::decode(row).filter(|key| ring.get(key.reference()).is_none()) {
                 Some(key) => ring.index(offset, key),
                 None if row.iter().all(|byte| *byte == 0) => ring.free_offsets.push(offset),
@@ -133,7 +133,12 @@ impl KeyRing {
 
     fn open(&self) -> io::Result<File> {
         DirBuilder::new().recursive(true).mode(0o700).create(&self.dir)?;
-        OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(self.dir.join(FILE_NAME))
+        OpenOptions::new()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .mode(0o600)
+            .open(self.dir.join(KEY_RING_FILE_NAME))
     }
 
     fn row(&self, reference: KeyRef) -> Option<(u64, StoredKey)> {
@@ -154,7 +159,7 @@ impl KeyRing {
     }
 
     /// Returns the keys that the live records of a slot need and this node lacks.
-    pub(super) fn missing(&self, records: &CustomerRecords, slot: Slot) -> Vec<KeyRef> {
+    pub(super) fn missing_keys(&self, records: &CustomerRecords, slot: Slot) -> Vec<KeyRef> {
         let live = records.in_slot(slot).filter(|(_, record)| !record.is_erased());
         live.map(|(id, record)| KeyRef::of(id, record)).filter(|key| self.get(*key).is_none()).collect()
     }
@@ -163,7 +168,7 @@ impl KeyRing {
     ///
     /// An import changes every slot again and again, so records and keys are compared in one pass, without
     /// lookups or hashing.
-    pub(super) fn reconcile(
+    pub(super) fn destroy_obsolete_keys(
         &mut self,
         records: &CustomerRecords,
         slots: BTreeSet<Slot>,
@@ -202,7 +207,7 @@ impl KeyRing {
             let known = self.row(key.reference()).map(|(offset, _)| offset);
             let offset = known.or_else(|| self.free_offsets.pop()).unwrap_or(self.end);
             file.write_all_at(&key.encode(), offset)?;
-            self.end = self.end.max(offset + ROW_BYTES as u64);
+            self.end = self.end.max(offset + KEY_ROW_BYTES as u64);
             self.index(offset, key);
         }
         file.sync_data()?;
@@ -238,7 +243,7 @@ impl KeyRing {
         }
         let file = self.open()?;
         for offset in &offsets {
-            file.write_all_at(&[0; ROW_BYTES], *offset)?;
+            file.write_all_at(&[0; KEY_ROW_BYTES], *offset)?;
         }
         self.free_offsets.extend(offsets);
         file.sync_data()

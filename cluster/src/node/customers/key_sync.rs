@@ -5,9 +5,9 @@
 //! this node no longer holds are passed to that shard's replicas and then destroyed, because no erasure would reach
 //! them here.
 
-use super::key_archive::{ArchiveSource, ArchivedKeys, FILES, file_of};
+use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_file_number};
 use super::key_ring::{KeyRef, StoredKey};
-use super::{logs_records, run_blocking};
+use super::{replicates_customer_records, run_blocking};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::shard::customer_records::CustomerRecords;
@@ -20,22 +20,22 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The longest and the shortest time between two rounds.
-const INTERVAL_MAX: Duration = Duration::from_secs(1);
-const INTERVAL_MIN: Duration = Duration::from_millis(100);
+const KEY_SYNC_INTERVAL_MAX: Duration = Duration::from_secs(1);
+const KEY_SYNC_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The longest delay between attempts to fetch keys that were not found.
 const FETCH_DELAY_MAX: Duration = Duration::from_mins(1);
 /// The interval at which a leader checks all archived keys, in case a deposed leader has rewritten a file.
 const ARCHIVE_CHECK_INTERVAL: Duration = Duration::from_mins(10);
 /// The interval between checks for keys of shards that are not held here.
-const HANDOVER_INTERVAL: Duration = Duration::from_secs(2);
+const KEY_HANDOVER_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for one shard's part of a round. Unfinished work is resumed in the next round.
-const SHARD_TIMEOUT: Duration = Duration::from_mins(1);
+const KEY_SYNC_SHARD_TIMEOUT: Duration = Duration::from_mins(1);
 /// The number of slots whose keys are fetched together.
-const FETCH_SLOTS: usize = 256;
+const SLOTS_PER_KEY_FETCH: usize = 256;
 
 /// The work that is left for one replica.
 #[derive(Default)]
-struct KeySync {
+struct KeySyncBacklog {
     /// The records as of the last round.
     seen: CustomerRecords,
     /// The slots whose keys have not been compared with their records yet.
@@ -50,7 +50,7 @@ struct KeySync {
     archive_checked: Option<(Instant, (u64, u32))>,
 }
 
-impl KeySync {
+impl KeySyncBacklog {
     async fn run_round(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
         // A replica that has stopped is reported elsewhere.
         let Ok(records) = context.replica_view(group).await.map(|view| view.records) else { return Ok(()) };
@@ -59,7 +59,7 @@ impl KeySync {
         }
         self.unchecked.extend(records.changed_slots(&self.seen));
         self.seen = records;
-        self.unarchived.extend(self.unchecked.iter().map(|slot| file_of(*slot)));
+        self.unarchived.extend(self.unchecked.iter().map(|slot| key_file_number(*slot)));
         self.check_keys(context).await?;
         let archived = self.update_archive(context, group).await;
         self.fetch_missing_keys(context, group).await?;
@@ -73,7 +73,8 @@ impl KeySync {
             return Ok(());
         }
         let (records, slots) = (self.seen.clone(), self.unchecked.clone());
-        let incomplete = context.customers.with_keys(move |ring| ring.reconcile(&records, slots)).await?;
+        let incomplete =
+            context.customers.with_keys(move |ring| ring.destroy_obsolete_keys(&records, slots)).await?;
         self.unchecked.clear();
         if !incomplete.is_empty() {
             (self.next_fetch, self.fetch_delay) = (None, Duration::ZERO);
@@ -86,13 +87,13 @@ impl KeySync {
         if self.incomplete.is_empty() || self.next_fetch.is_some_and(|time| Instant::now() < time) {
             return Ok(());
         }
-        self.fetch_delay = (self.fetch_delay * 2).clamp(INTERVAL_MIN, FETCH_DELAY_MAX);
+        self.fetch_delay = (self.fetch_delay * 2).clamp(KEY_SYNC_INTERVAL_MIN, FETCH_DELAY_MAX);
         self.next_fetch = Some(Instant::now() + self.fetch_delay);
         let slots: Vec<Slot> = self.incomplete.iter().copied().collect();
-        for chunk in slots.chunks(FETCH_SLOTS) {
+        for chunk in slots.chunks(SLOTS_PER_KEY_FETCH) {
             let (records, slots) = (self.seen.clone(), chunk.to_vec());
             let listing = context.customers.with_keys(move |ring| {
-                Ok(slots.iter().flat_map(|slot| ring.missing(&records, *slot)).collect())
+                Ok(slots.iter().flat_map(|slot| ring.missing_keys(&records, *slot)).collect())
             });
             let mut missing: BTreeSet<KeyRef> = listing.await?;
             let wanted: Vec<KeyRef> = missing.iter().copied().collect();
@@ -118,12 +119,13 @@ impl KeySync {
         }
         // A deposed leader must not write a key that its successor has erased.
         let records = context.leader_view(group).await?.records;
-        let files: BTreeSet<u16> = if checks_all { (0..FILES).collect() } else { self.unarchived.clone() };
+        let files: BTreeSet<u16> =
+            if checks_all { (0..KEY_FILES_PER_SHARD).collect() } else { self.unarchived.clone() };
         let listing = context.customers.with_keys(move |ring| {
             let mut keys: BTreeMap<u16, Vec<StoredKey>> =
                 files.iter().map(|file| (*file, Vec::new())).collect();
             for slot in ring.slots() {
-                keys.entry(file_of(slot)).and_modify(|keys| keys.extend(ring.in_slot(slot)));
+                keys.entry(key_file_number(slot)).and_modify(|keys| keys.extend(ring.in_slot(slot)));
             }
             Ok(keys)
         });
@@ -152,12 +154,12 @@ impl KeySync {
 }
 
 /// Runs until the node stops.
-pub(super) async fn run(context: &Arc<NodeContext>) {
+pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
     let (mut replicas, mut handed_over_at) = (HashMap::new(), Instant::now());
     let mut last_error = String::new();
     loop {
         let mut result = run_round(context, &mut replicas).await;
-        if handed_over_at.elapsed() >= HANDOVER_INTERVAL {
+        if handed_over_at.elapsed() >= KEY_HANDOVER_CHECK_INTERVAL {
             result = result.and(hand_over_keys(context).await);
             handed_over_at = Instant::now();
         }
@@ -166,17 +168,17 @@ pub(super) async fn run(context: &Arc<NodeContext>) {
             tracing::warn!(fault = %error, "customer key maintenance failed; will retry");
         }
         last_error = error;
-        sleep(INTERVAL_MIN).await;
-        let _woken = timeout(INTERVAL_MAX, context.customers.keys_changed.notified()).await;
+        sleep(KEY_SYNC_INTERVAL_MIN).await;
+        let _woken = timeout(KEY_SYNC_INTERVAL_MAX, context.customers.keys_changed.notified()).await;
     }
 }
 
 async fn run_round(
     context: &NodeContext,
-    replicas: &mut HashMap<GroupId, KeySync>,
+    replicas: &mut HashMap<GroupId, KeySyncBacklog>,
 ) -> Result<(), ServeError> {
     let directory = context.router.directory();
-    if !logs_records(&directory) {
+    if !replicates_customer_records(&directory) {
         return Ok(());
     }
     if let Some(standby) = &directory.standby {
@@ -199,7 +201,7 @@ async fn run_round(
     }
     let mut rounds = Vec::new();
     for (group, sync) in replicas {
-        rounds.push(timeout(SHARD_TIMEOUT, sync.run_round(context, *group)));
+        rounds.push(timeout(KEY_SYNC_SHARD_TIMEOUT, sync.run_round(context, *group)));
     }
     join_all(rounds).await.into_iter().flatten().collect()
 }
@@ -211,7 +213,7 @@ async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
         return Ok(());
     }
     // This node may hold more shards than a stale directory shows.
-    context.router.latest_directory(Instant::now() + INTERVAL_MAX).await?;
+    context.router.latest_directory(Instant::now() + KEY_SYNC_INTERVAL_MAX).await?;
     let mut result = Ok(());
     for (group, slots) in foreign_slots(context, &slots) {
         result = result.and(hand_over_slots(context, group, slots).await);

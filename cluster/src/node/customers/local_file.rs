@@ -5,10 +5,10 @@
 //! **Limits.** The files are only eventually consistent. A change takes effect once this node has stored it, and a
 //! node that was down receives it within one sync round.
 
-use super::{logs_records, run_blocking};
+use super::{replicates_customer_records, run_blocking};
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_customers::{BUCKETS, CustomerStore, EntryKind, SealedEntry};
@@ -21,11 +21,11 @@ use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
 /// Interval between sync rounds.
-const SYNC_INTERVAL: Duration = Duration::from_mins(1);
+const CUSTOMER_FILE_SYNC_INTERVAL: Duration = Duration::from_mins(1);
 /// Delay before the first sync round after a node starts.
 const FIRST_SYNC_DELAY: Duration = Duration::from_secs(5);
 /// Approximate size of a chunk of customer entries sent to a peer.
-const CHUNK_BYTES: usize = 256 << 10;
+const CUSTOMER_SYNC_CHUNK_BYTES: usize = 256 << 10;
 /// Maximum number of customers per read request.
 const READ_BATCH_MAX: usize = 500;
 
@@ -87,11 +87,11 @@ fn encode_u64s(values: impl IntoIterator<Item = u64>) -> Bytes {
 }
 
 /// Encodes customers into chunks small enough for a peer to accept.
-fn chunks(customers: &[SealedEntry]) -> Vec<Bytes> {
+fn encode_customer_chunks(customers: &[SealedEntry]) -> Vec<Bytes> {
     let (mut chunks, mut chunk) = (Vec::new(), Vec::new());
     for customer in customers {
         customer.encode(&mut chunk);
-        if chunk.len() >= CHUNK_BYTES {
+        if chunk.len() >= CUSTOMER_SYNC_CHUNK_BYTES {
             chunks.push(Bytes::from(std::mem::take(&mut chunk)));
         }
     }
@@ -121,14 +121,14 @@ fn handle_request(store: &CustomerStore, request: &CustomerSyncRequest) -> io::R
 }
 
 /// The file and its location.
-pub(super) struct LocalFile {
+pub(super) struct LocalCustomerFile {
     dir: PathBuf,
     node: u64,
     /// Locked exclusively only to reload or destroy the file.
     store: RwLock<CustomerStore>,
 }
 
-impl LocalFile {
+impl LocalCustomerFile {
     pub(super) fn new(dir: PathBuf, node: u64) -> Self {
         Self { store: RwLock::new(CustomerStore::new(&dir, node)), dir, node }
     }
@@ -220,7 +220,7 @@ impl NodeContext {
         &self,
         customers: Vec<SealedEntry>,
     ) -> Result<Vec<String>, ServeError> {
-        let chunks = chunks(&customers);
+        let chunks = encode_customer_chunks(&customers);
         self.with_local_file(move |store| store.put(customers)).await?;
         let directory = self.router.directory();
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node.0);
@@ -241,7 +241,7 @@ impl NodeContext {
     }
 }
 
-impl Router {
+impl ShardRouter {
     async fn exchange(
         &self,
         (node, address): (NodeId, &str),
@@ -253,13 +253,13 @@ impl Router {
 }
 
 /// Periodically fetches the entries that peers have and this node lacks, until the shards hold the records.
-pub(super) async fn synchronise(context: &NodeContext) {
+pub(super) async fn sync_customer_file(context: &NodeContext) {
     // Preload the names, which the first search would otherwise wait for.
     let _read = context.with_local_file(CustomerStore::load_names).await;
     tokio::time::sleep(FIRST_SYNC_DELAY).await;
-    while !logs_records(&context.router.directory()) {
+    while !replicates_customer_records(&context.router.directory()) {
         context.merge_local_files().await;
-        tokio::time::sleep(SYNC_INTERVAL).await;
+        tokio::time::sleep(CUSTOMER_FILE_SYNC_INTERVAL).await;
     }
 }
 

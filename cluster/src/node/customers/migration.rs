@@ -9,14 +9,14 @@
 //! **Invariants.** An imported entry replaces only an older version, and never one that was erased after it. An
 //! imported erasure also applies to a record that has been changed since.
 
-use super::changes::WritePlan;
+use super::changes::CustomerWritePlan;
 use super::key_ring::StoredKey;
-use super::logs_records;
-use super::protocol::{self, CHUNK_BYTES, LeaderRequest};
+use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
+use super::replicates_customer_records;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::shard::customer_records::{CustomerRecords, RecordId, slot_of};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of};
 use fen_customers::{
     BUCKETS, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKind, SealedEntry,
 };
@@ -29,7 +29,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 /// The interval between checks for a local file.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const LOCAL_FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a shard to import one chunk.
 const IMPORT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The number of the local file's buckets that are read at a time. All customers precede all payment texts.
@@ -40,19 +40,25 @@ const ENTRY_OVERHEAD_BYTES: usize = 64;
 
 /// Returns the record that an entry belongs to. A corrupt entry has none, and neither has an erased payment text,
 /// which the erasure of its payer covers.
-fn record_of(entry: &SealedEntry) -> Option<RecordId> {
+fn record_of(entry: &SealedEntry) -> Option<CustomerRecordId> {
     let details = entry.clone().open().ok()?;
     Some(match entry.kind {
-        EntryKind::Customer => RecordId::details(entry.number),
-        EntryKind::Payment => {
-            RecordId { customer: details.get(DetailField::Name).parse().ok()?, payment: Some(entry.number) }
-        }
+        EntryKind::Customer => CustomerRecordId::details(entry.number),
+        EntryKind::Payment => CustomerRecordId {
+            customer: details.get(DetailField::Name).parse().ok()?,
+            payment: Some(entry.number),
+        },
     })
 }
 
-fn plan_import(plan: &mut WritePlan, records: &CustomerRecords, id: RecordId, entry: &SealedEntry) {
+fn plan_import(
+    plan: &mut CustomerWritePlan,
+    records: &CustomerRecords,
+    id: CustomerRecordId,
+    entry: &SealedEntry,
+) {
     let erased_version =
-        records.get(RecordId::details(id.customer)).map_or(0, |record| record.erased_version);
+        records.get(CustomerRecordId::details(id.customer)).map_or(0, |record| record.erased_version);
     if entry.version <= erased_version {
         return;
     }
@@ -85,8 +91,8 @@ fn read_step(
                 continue;
             };
             let (chunks, size) =
-                (chunks.entry(group.0).or_default(), sizes.entry(group.0).or_insert(CHUNK_BYTES));
-            if *size >= CHUNK_BYTES {
+                (chunks.entry(group.0).or_default(), sizes.entry(group.0).or_insert(MESSAGE_RECORDS_BYTES));
+            if *size >= MESSAGE_RECORDS_BYTES {
                 chunks.push(Vec::new());
                 *size = 0;
             }
@@ -135,7 +141,7 @@ impl NodeContext {
                 self.import_entries(group, &chunk).await?;
             }
         }
-        let mut plan = WritePlan::default();
+        let mut plan = CustomerWritePlan::default();
         (plan.command.id, plan.command.completes_migration) = (Uuid::new_v4().as_u128(), true);
         self.commit_records(group, plan).await
     }
@@ -146,7 +152,7 @@ impl NodeContext {
         group: GroupId,
         entries: &[SealedEntry],
     ) -> Result<(), ServeError> {
-        let (view, mut plan) = (self.leader_view(group).await?, WritePlan::default());
+        let (view, mut plan) = (self.leader_view(group).await?, CustomerWritePlan::default());
         plan.command.id = Uuid::new_v4().as_u128();
         for entry in entries {
             let Some(id) = record_of(entry) else { continue };
@@ -186,7 +192,7 @@ impl NodeContext {
     }
 
     async fn send_import(&self, group: u32, entries: &[SealedEntry]) -> Result<(), ServeError> {
-        let request = LeaderRequest::Import(protocol::encode_entries(entries));
+        let request = CustomerLeaderRequest::Import(protocol::encode_entries(entries));
         self.request_customer_shard(GroupId(group), &request, Instant::now() + IMPORT_TIMEOUT).await
     }
 
@@ -213,12 +219,12 @@ impl NodeContext {
 }
 
 /// Imports this node's local file whenever it has one, until the node stops.
-pub(super) async fn run(context: &NodeContext) {
+pub(super) async fn run_local_file_import(context: &NodeContext) {
     let mut last_error = String::new();
     loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep(LOCAL_FILE_POLL_INTERVAL).await;
         let directory = context.router.directory();
-        if !logs_records(&directory)
+        if !replicates_customer_records(&directory)
             || context.check_site_is_writable().is_err()
             || !context.customers.local_file.exists()
         {

@@ -7,7 +7,7 @@ use super::NodeCustomers;
 use super::key_ring::KeyRef;
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::shard::customer_records::{CustomerRecords, RecordId};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords};
 use fen_book::home::Slot;
 use fen_customers::{FoundCustomer, SearchIndex};
 use fen_raft::GroupId;
@@ -17,13 +17,13 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The number of customers that are decrypted at a time.
-const BATCH_SIZE: usize = 200;
+const CUSTOMERS_PER_DECRYPT_BATCH: usize = 200;
 /// The delay before customers without a key are looked at again.
-const RETRY_DELAY: Duration = Duration::from_secs(2);
+const MISSING_KEY_RETRY_DELAY: Duration = Duration::from_secs(2);
 
 /// The index of one shard's names.
 #[derive(Default)]
-pub(super) struct ShardIndex {
+pub(super) struct CustomerNameIndex {
     names: SearchIndex,
     /// The records that the index reflects, apart from `pending` and `without_key`.
     records: CustomerRecords,
@@ -33,7 +33,7 @@ pub(super) struct ShardIndex {
     retried_at: Option<Instant>,
 }
 
-impl ShardIndex {
+impl CustomerNameIndex {
     fn note_changes(&mut self, records: &CustomerRecords, slot: Slot) {
         let changed = records.changed_records(&self.records, slot).into_iter();
         self.pending.extend(changed.filter(|id| id.payment.is_none()).map(|id| id.customer));
@@ -50,16 +50,23 @@ impl ShardIndex {
             tokio::task::yield_now().await;
         }
         self.records = records.clone();
-        if !self.without_key.is_empty() && self.retried_at.is_none_or(|time| time.elapsed() > RETRY_DELAY) {
+        if !self.without_key.is_empty()
+            && self.retried_at.is_none_or(|time| time.elapsed() > MISSING_KEY_RETRY_DELAY)
+        {
             self.retried_at = Some(Instant::now());
-            let ids = self.without_key.iter().map(|customer| RecordId::details(*customer));
+            let ids = self.without_key.iter().map(|customer| CustomerRecordId::details(*customer));
             let wanted = ids.filter_map(|id| Some(KeyRef::of(id, records.live(id)?))).collect();
             let arrived = context.local_keys(wanted).await?;
             self.pending.extend(arrived.iter().map(|key| key.record.customer));
         }
         while !self.pending.is_empty() {
-            let ids: Vec<RecordId> =
-                self.pending.iter().copied().take(BATCH_SIZE).map(RecordId::details).collect();
+            let ids: Vec<CustomerRecordId> = self
+                .pending
+                .iter()
+                .copied()
+                .take(CUSTOMERS_PER_DECRYPT_BATCH)
+                .map(CustomerRecordId::details)
+                .collect();
             let mut entries = context.sealed_entries(group, records, &ids).await?;
             let mut changes = Vec::new();
             for id in ids {
@@ -115,8 +122,8 @@ impl NodeContext {
         let state = self.customers.leader_state(group);
         let mut index = state.index.lock().await;
         index.refresh(self, group, records).await?;
-        let ids: Vec<RecordId> =
-            index.names.candidates(text, limit).into_iter().map(RecordId::details).collect();
+        let ids: Vec<CustomerRecordId> =
+            index.names.candidates(text, limit).into_iter().map(CustomerRecordId::details).collect();
         drop(index);
         let candidates = self.read_records(group, records, &ids).await?.into_iter();
         let candidates = candidates.map(|(id, details)| FoundCustomer { customer: id.customer, details });

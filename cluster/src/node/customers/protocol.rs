@@ -10,14 +10,14 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 /// Distinguishes these messages from those about the local file, which have lower tags.
-pub(super) const TAG: u8 = 5;
+pub(super) const CUSTOMER_MESSAGE_TAG: u8 = 5;
 
 /// The approximate size of the records in one message.
-pub(super) const CHUNK_BYTES: usize = 256 << 10;
+pub(super) const MESSAGE_RECORDS_BYTES: usize = 256 << 10;
 
 /// A request to a shard's leader.
 #[derive(Serialize, Deserialize)]
-pub(super) enum LeaderRequest {
+pub(super) enum CustomerLeaderRequest {
     /// Returns a `CustomerReply`. The sender expects the shard to serve this many slots.
     Query { request: CustomerRequest, slots: u32 },
     /// Applies a change once, however often it is sent with this id. Returns an `Option<CustomerReply>`, which is
@@ -43,14 +43,15 @@ pub(super) enum KeyRequest {
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Bytes {
-    let mut bytes = vec![TAG];
+    let mut bytes = vec![CUSTOMER_MESSAGE_TAG];
     serde_json::to_writer(&mut bytes, message).expect("plain data always serialises");
     bytes.into()
 }
 
 /// Decodes a message. The error omits the cause, which could quote personal data.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, ServeError> {
-    let message = bytes.strip_prefix(&[TAG]).and_then(|json| serde_json::from_slice(json).ok());
+    let message =
+        bytes.strip_prefix(&[CUSTOMER_MESSAGE_TAG]).and_then(|json| serde_json::from_slice(json).ok());
     message.ok_or_else(malformed)
 }
 

@@ -1,11 +1,11 @@
 //! Serves requests about customer records on a shard's leader. Reads are linearizable.
 
-use super::protocol::{self, CHUNK_BYTES, LeaderRequest};
+use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
 use super::run_blocking;
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::shard::books::CustomerView;
-use crate::shard::customer_records::{CustomerRecords, RecordId, all_slots, slot_of};
+use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, all_slots, slot_of};
 use bytes::Bytes;
 use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, EntryPage, SealedEntry};
 use fen_raft::GroupId;
@@ -29,20 +29,20 @@ impl NodeContext {
     pub(super) async fn serve_as_leader(
         self: &Arc<Self>,
         group: GroupId,
-        request: LeaderRequest,
+        request: CustomerLeaderRequest,
     ) -> Result<Bytes, ServeError> {
         Ok(match request {
-            LeaderRequest::Query { request, slots } => {
+            CustomerLeaderRequest::Query { request, slots } => {
                 protocol::encode(&self.query_records(group, request, slots).await?)
             }
-            LeaderRequest::Change { id, request } => {
+            CustomerLeaderRequest::Change { id, request } => {
                 self.ensure_migrated(group).await?;
                 protocol::encode(&self.change_records(group, id, &request).await?)
             }
-            LeaderRequest::Export { from, to } => {
+            CustomerLeaderRequest::Export { from, to } => {
                 protocol::encode(&self.export_slots(group, from, to).await?)
             }
-            LeaderRequest::Import(entries) => {
+            CustomerLeaderRequest::Import(entries) => {
                 self.ensure_migrated(group).await?;
                 let state = self.customers.leader_state(group);
                 let _changing = state.changing.lock().await;
@@ -72,7 +72,8 @@ impl NodeContext {
         let records = &view.records;
         match request {
             CustomerRequest::Names(customers) => {
-                let ids = customers.into_iter().map(|customer| Some(RecordId::details(customer))).collect();
+                let ids =
+                    customers.into_iter().map(|customer| Some(CustomerRecordId::details(customer))).collect();
                 self.read_field(group, records, ids, DetailField::Name).await
             }
             CustomerRequest::Purposes(payments) => {
@@ -81,7 +82,8 @@ impl NodeContext {
                 self.read_field(group, records, ids, DetailField::OtherName).await
             }
             CustomerRequest::Read(customer) => {
-                let details = self.read_records(group, records, &[RecordId::details(customer)]).await?;
+                let details =
+                    self.read_records(group, records, &[CustomerRecordId::details(customer)]).await?;
                 Ok(CustomerReply::Details(details.into_values().next()))
             }
             CustomerRequest::Find { text, limit } => {
@@ -101,8 +103,8 @@ impl NodeContext {
         &self,
         group: GroupId,
         records: &CustomerRecords,
-        ids: &[RecordId],
-    ) -> Result<BTreeMap<RecordId, CustomerDetails>, ServeError> {
+        ids: &[CustomerRecordId],
+    ) -> Result<BTreeMap<CustomerRecordId, CustomerDetails>, ServeError> {
         let entries = self.sealed_entries(group, records, ids).await?;
         run_blocking(move || entries.into_iter().map(|(id, entry)| Ok((id, entry.open()?))).collect()).await
     }
@@ -111,10 +113,10 @@ impl NodeContext {
         &self,
         group: GroupId,
         records: &CustomerRecords,
-        ids: Vec<Option<RecordId>>,
+        ids: Vec<Option<CustomerRecordId>>,
         field: DetailField,
     ) -> Result<CustomerReply, ServeError> {
-        let existing: Vec<RecordId> = ids.iter().flatten().copied().collect();
+        let existing: Vec<CustomerRecordId> = ids.iter().flatten().copied().collect();
         let details = self.read_records(group, records, &existing).await?;
         let texts = ids.into_iter().map(|id| Some(details.get(&id?)?.get(field).to_owned()));
         Ok(CustomerReply::Names(texts.collect()))
@@ -143,7 +145,7 @@ impl NodeContext {
                 bytes += record.content.len();
             }
             next += 1;
-            if bytes >= CHUNK_BYTES {
+            if bytes >= MESSAGE_RECORDS_BYTES {
                 break;
             }
         }

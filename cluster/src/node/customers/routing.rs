@@ -5,8 +5,8 @@
 //! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
 
 use super::changes::missing_name;
-use super::logs_records;
-use super::protocol::{self, CHUNK_BYTES, LeaderRequest};
+use super::protocol::{self, CustomerLeaderRequest, MESSAGE_RECORDS_BYTES};
+use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::error::ServeError;
@@ -33,7 +33,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(20);
 /// How long a query of all shards waits for the others once one has responded.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Export cursors from this value on count slots; lower ones count the buckets of a local file.
-const SLOT_CURSORS: usize = 1 << 16;
+const FIRST_SLOT_EXPORT_CURSOR: usize = 1 << 16;
 
 type FieldChanges = Vec<(u64, CustomerDetails)>;
 
@@ -44,7 +44,7 @@ fn shard_of(directory: &Directory, slot: Slot) -> Result<GroupId, ServeError> {
 }
 
 /// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
-async fn should_retry(is_busy: bool, deadline: Instant) -> bool {
+async fn wait_if_retryable(is_busy: bool, deadline: Instant) -> bool {
     let retries = is_busy && Instant::now() + RETRY_DELAY < deadline;
     if retries {
         sleep(RETRY_DELAY).await;
@@ -60,7 +60,7 @@ fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
 fn chunk_length(changes: &[(u64, CustomerDetails)]) -> usize {
     let mut bytes = 0;
     let has_room = |change: &&(u64, CustomerDetails)| {
-        let is_full = bytes >= CHUNK_BYTES;
+        let is_full = bytes >= MESSAGE_RECORDS_BYTES;
         bytes += protocol::encode(change).len();
         !is_full
     };
@@ -75,7 +75,7 @@ impl NodeContext {
     pub(super) async fn request_customer_shard<T: DeserializeOwned>(
         &self,
         group: GroupId,
-        request: &LeaderRequest,
+        request: &CustomerLeaderRequest,
         deadline: Instant,
     ) -> Result<T, ServeError> {
         let request = PeerRequest::Customers(protocol::encode(request));
@@ -85,10 +85,10 @@ impl NodeContext {
     /// Returns whether the shards hold the records. A node that has just started may not know of the upgrade yet,
     /// and its local file may still have customers who were erased since.
     async fn shards_hold_customers(&self, deadline: Instant) -> Result<bool, ServeError> {
-        if logs_records(&self.router.directory()) {
+        if replicates_customer_records(&self.router.directory()) {
             return Ok(true);
         }
-        Ok(logs_records(&*self.router.latest_directory(deadline).await?))
+        Ok(replicates_customer_records(&*self.router.latest_directory(deadline).await?))
     }
 
     /// Executes a query or a change.
@@ -118,7 +118,7 @@ impl NodeContext {
         }
         loop {
             let result = self.route_customer_request(id, request.clone(), deadline).await;
-            if !should_retry(is_busy(&result), deadline).await {
+            if !wait_if_retryable(is_busy(&result), deadline).await {
                 return result;
             }
         }
@@ -147,7 +147,7 @@ impl NodeContext {
             }
             CustomerRequest::Erase(customer) | CustomerRequest::Explain { payer: customer, .. } => {
                 let group = shard_of(&directory, slot_of(customer))?;
-                let request = LeaderRequest::Change { id, request };
+                let request = CustomerLeaderRequest::Change { id, request };
                 let reply: Option<_> = self.request_customer_shard(group, &request, deadline).await?;
                 reply.ok_or_else(protocol::malformed)
             }
@@ -168,7 +168,7 @@ impl NodeContext {
                 let Some(slot) = all_slots().get(bucket) else {
                     return Ok(CustomerReply::Copied(String::new()));
                 };
-                let request = LeaderRequest::Export { from: bucket, to: bucket + 1 };
+                let request = CustomerLeaderRequest::Export { from: bucket, to: bucket + 1 };
                 let page: EntryPage =
                     self.request_customer_shard(shard_of(&directory, *slot)?, &request, deadline).await?;
                 Ok(CustomerReply::Copied(page.entries))
@@ -184,7 +184,7 @@ impl NodeContext {
         request: CustomerRequest,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
-        let request = LeaderRequest::Query { request, slots: directory.slot_count(group) };
+        let request = CustomerLeaderRequest::Query { request, slots: directory.slot_count(group) };
         self.request_customer_shard(group, &request, deadline).await
     }
 
@@ -319,7 +319,7 @@ impl NodeContext {
         }
         loop {
             let result = self.search_shards(&self.router.directory(), (&text, limit), deadline).await;
-            if !should_retry(is_busy(&result), deadline).await {
+            if !wait_if_retryable(is_busy(&result), deadline).await {
                 return result;
             }
         }
@@ -373,7 +373,7 @@ impl NodeContext {
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
             }
-            if !pending.is_empty() && !should_retry(true, deadline).await {
+            if !pending.is_empty() && !wait_if_retryable(true, deadline).await {
                 return Err(ServeError::Unavailable(
                     "a customer's shard is busy or is being split".to_owned(),
                 ));
@@ -394,8 +394,10 @@ impl NodeContext {
         while let Some((first, _)) = changes.first() {
             // The same customers get the same idempotency key in every attempt.
             let id = id ^ (u128::from(*first) << 64) ^ count as u128;
-            let request =
-                LeaderRequest::Change { id, request: CustomerRequest::Change(changes[..count].to_vec()) };
+            let request = CustomerLeaderRequest::Change {
+                id,
+                request: CustomerRequest::Change(changes[..count].to_vec()),
+            };
             let result =
                 self.request_customer_shard::<Option<CustomerReply>>(group, &request, deadline).await;
             if is_busy(&result) {
@@ -421,7 +423,7 @@ impl NodeContext {
         if !self.shards_hold_customers(deadline).await? {
             return self.with_local_file(move |store| export_buckets(store, cursor)).await;
         }
-        let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(SLOT_CURSORS) };
+        let from = if cursor == 0 { Some(0) } else { cursor.checked_sub(FIRST_SLOT_EXPORT_CURSOR) };
         let from = from.filter(|from| *from < all_slots().len()).ok_or_else(|| {
             ServeError::Rejected("the cluster was upgraded during the backup: run it again".to_owned())
         })?;
@@ -432,11 +434,14 @@ impl NodeContext {
                 .iter()
                 .take_while(|slot| directory.shard_of(**slot) == Some(group))
                 .count();
-            let request = LeaderRequest::Export { from, to: from + count };
+            let request = CustomerLeaderRequest::Export { from, to: from + count };
             let result = self.request_customer_shard::<EntryPage>(group, &request, deadline).await;
-            if !should_retry(is_busy(&result), deadline).await {
+            if !wait_if_retryable(is_busy(&result), deadline).await {
                 let page = result?;
-                let next = page.next.filter(|next| *next < all_slots().len()).map(|next| next + SLOT_CURSORS);
+                let next = page
+                    .next
+                    .filter(|next| *next < all_slots().len())
+                    .map(|next| next + FIRST_SLOT_EXPORT_CURSOR);
                 return Ok(EntryPage { next, ..page });
             }
         }
@@ -445,7 +450,7 @@ impl NodeContext {
 
 fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPage> {
     let (mut entries, mut bytes, mut next) = (Vec::new(), 0, from);
-    while next < BUCKETS && bytes < CHUNK_BYTES {
+    while next < BUCKETS && bytes < MESSAGE_RECORDS_BYTES {
         let bucket = store.bucket(next)?;
         bytes += bucket.iter().map(|entry| entry.content().len()).sum::<usize>();
         entries.extend(bucket);

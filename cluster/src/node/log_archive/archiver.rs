@@ -1,24 +1,24 @@
 //! A background task that copies the logs of a node's groups into the archive. Nothing waits for it.
 //!
 //! **Writers.** The leader writes each file as soon as it is complete. Any other replica writes once the
-//! leader has not for [`OVERDUE_WINDOWS`] windows, since the leader's archive may be unavailable or not
+//! leader has not for [`FOLLOWER_TAKEOVER_WINDOWS`] windows, since the leader's archive may be unavailable or not
 //! configured. No coordination is needed, because a file's path and contents depend only on the log.
 //!
 //! **Invariants.** The archiver has no state outside the log and the archive, so it starts afresh after every
 //! restart and election. Failures are recorded, counted and retried in the next round. Logs are retained in
 //! the meantime, up to their limit.
 
-use super::boundaries::{EntryInfo, next_file};
+use super::boundaries::{EntryInfo, next_file_entry_count};
 use super::chain::digest;
-use super::continuity::{self, ArchiveEnd, Continuity};
+use super::continuity::{self, ArchiveContinuity, ArchiveEnd};
 use super::interval;
 use super::merging::merge_completed;
-use super::{ArchivePosition, Catalogue, group_dir, path_of, to_archive_entry};
+use super::{ArchivePosition, LogArchiveCatalogue, group_dir, path_of, to_archive_entry};
 use crate::clock::ProposalClock;
 use crate::config::ArchiveConfig;
-use crate::directory::{IDLE, idle_entry_batch};
+use crate::directory::{IDLE_ENTRY_TAG, idle_entry_batch};
 use crate::entry_batch::{self, PackedCommand};
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use crate::shard::proposer::Proposer;
@@ -36,16 +36,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The interval between rounds.
-const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+const ARCHIVE_ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of windows after which other replicas write what the leader has not.
-const OVERDUE_WINDOWS: u64 = 3;
+const FOLLOWER_TAKEOVER_WINDOWS: u64 = 3;
 /// The number of windows after which a leader whose log starts too late skips the missing entries, because no
 /// other replica has them either.
 const GAP_TIMEOUT_WINDOWS: u64 = 10;
 /// No log is retained for the archive when the free fraction of the disk is below one in this many.
 const FREE_SPACE_DIVISOR: u64 = 20;
 /// The interval between probes of a storage that has failed one.
-const PROBE_INTERVAL: Duration = Duration::from_secs(10);
+const STORAGE_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// The timeout for the entry that closes an idle window.
 const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -107,7 +107,7 @@ pub(crate) struct Archiver {
     disk: Arc<dyn Disk>,
     executor: Executor,
     cluster: u128,
-    router: Router,
+    router: ShardRouter,
     /// The node's data directory, on the disk that holds its log.
     data: PathBuf,
     /// The archive directory, for display.
@@ -122,7 +122,7 @@ impl Archiver {
         config: &ArchiveConfig,
         (disk, executor): (Arc<dyn Disk>, Executor),
         (cluster, data): (u128, PathBuf),
-        router: Router,
+        router: ShardRouter,
     ) -> Self {
         let window = config.every_seconds.max(1).saturating_mul(NANOSECONDS_PER_SECOND);
         let (directory, statuses) = (config.directory.clone(), Arc::default());
@@ -138,7 +138,7 @@ impl Archiver {
     pub(crate) async fn run(self) {
         let mut states: BTreeMap<u32, GroupArchiveState> = BTreeMap::new();
         loop {
-            tokio::time::sleep(ROUND_INTERVAL).await;
+            tokio::time::sleep(ARCHIVE_ROUND_INTERVAL).await;
             let proposers = self.router.proposers();
             let directory = self.router.directory_group();
             if !self.router.uses_log_time() {
@@ -190,8 +190,9 @@ impl Archiver {
         state.failing_since = (!error.is_empty()).then(|| state.failing_since.unwrap_or_else(Instant::now));
         let unarchived_since = state.first_unarchived.map(|(_, since)| since);
         // A replica that does not write can only observe whether others make progress.
-        let others_stalled_since =
-            state.stalled_since.filter(|since| since.elapsed() > self.windows(OVERDUE_WINDOWS));
+        let others_stalled_since = state
+            .stalled_since
+            .filter(|since| since.elapsed() > self.duration_of_windows(FOLLOWER_TAKEOVER_WINDOWS));
         let since = if group.status().is_leader { unarchived_since } else { others_stalled_since };
         // If the archive cannot even be read, its lag is unknown.
         state.status = ArchiveStatus {
@@ -205,7 +206,7 @@ impl Archiver {
     /// Reports a storage that lacks a guarantee as failing. The files are still written: an unreliable copy is better than none.
     async fn probe(&self, state: &mut GroupArchiveState) -> Result<(), String> {
         if let Some((at, result)) = &state.probed
-            && (result.is_ok() || at.elapsed() < PROBE_INTERVAL)
+            && (result.is_ok() || at.elapsed() < STORAGE_PROBE_INTERVAL)
         {
             return result.clone();
         }
@@ -226,7 +227,7 @@ impl Archiver {
         stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(FREE_SPACE_DIVISOR) < disk.f_blocks)
     }
 
-    fn windows(&self, count: u64) -> Duration {
+    fn duration_of_windows(&self, count: u64) -> Duration {
         Duration::from_nanos(self.window.saturating_mul(count))
     }
 
@@ -242,7 +243,7 @@ impl Archiver {
             term == status.term
                 && state.gap_since.is_none()
                 && !status.is_leader
-                && at.elapsed() < self.windows(1)
+                && at.elapsed() < self.duration_of_windows(1)
         });
         if !is_known {
             self.refresh_position(state, group.id()).await?;
@@ -250,7 +251,9 @@ impl Archiver {
         }
         let writes = status.is_leader
             || state.is_diverged
-            || state.stalled_since.is_some_and(|since| since.elapsed() > self.windows(OVERDUE_WINDOWS));
+            || state
+                .stalled_since
+                .is_some_and(|since| since.elapsed() > self.duration_of_windows(FOLLOWER_TAKEOVER_WINDOWS));
         if writes {
             if !state.is_verified {
                 self.verify(state, group).await?;
@@ -265,7 +268,9 @@ impl Archiver {
             group.mark_archived(released);
         }
         // An idle log gets an entry that closes the last file and shows readers that nothing is missing.
-        if status.is_leader && state.last_entry.is_none_or(|(_, since)| since.elapsed() >= self.windows(1)) {
+        if status.is_leader
+            && state.last_entry.is_none_or(|(_, since)| since.elapsed() >= self.duration_of_windows(1))
+        {
             // If the group cannot commit or leadership has moved, the archive is unharmed and the next round
             // retries.
             drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.propose_idle_entry(group.id())).await);
@@ -284,20 +289,23 @@ impl Archiver {
         let (disk, owner, next) = (self.disk.clone(), self.owner(group.id()), state.position.next);
         let end = self.run_blocking(move || ArchiveEnd::read(&*disk, owner, next)).await?;
         match end.compare(group).await.map_err(|error| error.to_string())? {
-            Continuity::Same { previous } => {
+            ArchiveContinuity::Same { previous } => {
                 if group.id() == GroupId::DIRECTORY {
-                    let (disk, writer, window) = (self.disk.clone(), self.router.node().0, self.windows(1));
-                    self.run_blocking(move || interval::publish(&*disk, owner.cluster, window, writer))
-                        .await?;
+                    let (disk, writer, window) =
+                        (self.disk.clone(), self.router.node().0, self.duration_of_windows(1));
+                    self.run_blocking(move || {
+                        interval::publish_archive_interval(&*disk, owner.cluster, window, writer)
+                    })
+                    .await?;
                 }
                 (state.is_verified, state.is_diverged, state.previous) = (true, false, previous);
                 Ok(())
             }
-            Continuity::Unknown => {
+            ArchiveContinuity::Unknown => {
                 state.is_diverged = false;
                 Ok(())
             }
-            Continuity::Diverged => {
+            ArchiveContinuity::Diverged => {
                 // Forget this archive, so that an empty one in its place is used without a restart.
                 (state.is_diverged, state.position, state.has_files, state.last_check) =
                     (true, ArchivePosition::default(), false, None);
@@ -330,8 +338,11 @@ impl Archiver {
                 return Ok(recorded);
             }
             // The position file is lost, so derive the position from the log files.
-            let last =
-                Catalogue::open(&*disk, owner)?.ranges().iter().map(|range| (range.last, range.time)).max();
+            let last = LogArchiveCatalogue::open(&*disk, owner)?
+                .ranges()
+                .iter()
+                .map(|range| (range.last, range.time))
+                .max();
             Ok::<_, ArchiveError>(last.map(|(last, time)| ArchivePosition { next: last + 1, time }))
         };
         let found = self.run_blocking(read_position).await?;
@@ -364,7 +375,8 @@ impl Archiver {
             state.last_entry = Some(first_seen(last.position.index, state.last_entry));
             pending.extend(chunk);
             Self::track_unarchived(state, id, &pending);
-            while let Some(count) = next_file(pending.iter().map(|entry| entry_info(id, entry)), self.window)
+            while let Some(count) =
+                next_file_entry_count(pending.iter().map(|entry| entry_info(id, entry)), self.window)
             {
                 let file: Vec<CommittedEntry> = pending.drain(..count).collect();
                 let last = file.last().map(digest);
@@ -409,7 +421,7 @@ impl Archiver {
             let missing =
                 format!("entries {} to {} are no longer in the log", state.position.next, first_index - 1);
             let since = state.gap_since.get_or_insert_with(Instant::now);
-            if since.elapsed() < self.windows(GAP_TIMEOUT_WINDOWS) {
+            if since.elapsed() < self.duration_of_windows(GAP_TIMEOUT_WINDOWS) {
                 return Err(format!("{missing} of this node"));
             }
             metrics::counter!("fen_archive_gaps_total").increment(1);
@@ -446,7 +458,7 @@ impl Archiver {
                 tracing::warn!(group = group.0, fault = %error, "cannot merge log archive files");
             }
             if is_new_bucket {
-                Catalogue::open(&*disk, owner)?.write(&*disk, owner, writer)?;
+                LogArchiveCatalogue::open(&*disk, owner)?.write(&*disk, owner, writer)?;
             }
             Ok::<_, ArchiveError>(range)
         };
@@ -487,7 +499,7 @@ fn release_log<M: StateMachine>(group: &ReplicationGroup<M>) {
 /// Returns the properties of an entry that determine file boundaries.
 fn entry_info(group: GroupId, entry: &CommittedEntry) -> EntryInfo {
     let is_idle = entry.entry_batch().is_none_or(|entry_batch| match group {
-        GroupId::DIRECTORY => entry_batch.body.first() == Some(&IDLE),
+        GroupId::DIRECTORY => entry_batch.body.first() == Some(&IDLE_ENTRY_TAG),
         _shard => entry_batch::is_idle(&entry_batch.body),
     });
     EntryInfo {

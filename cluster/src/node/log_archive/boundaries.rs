@@ -4,17 +4,17 @@
 //! A file ends before the first entry that
 //! - was proposed in a different time window from the last entry that was not idle, so that changes are
 //!   archived promptly; or
-//! - would make the file larger than [`BYTES_MAX`]; or
-//! - has an index that is a multiple of [`BLOCK_ENTRIES`], so that all replicas share these boundaries
+//! - would make the file larger than [`ARCHIVE_FILE_BYTES_MAX`]; or
+//! - has an index that is a multiple of [`ENTRIES_PER_ARCHIVE_BLOCK`], so that all replicas share these boundaries
 //!   wherever archiving started.
 //!
 //! An inactive log gets one idle entry per window, which only advances time. Idle entries alone never
 //! complete a file.
 
 /// The maximum file size, except for a file with a single large entry.
-pub(super) const BYTES_MAX: u64 = 32 << 20;
+pub(super) const ARCHIVE_FILE_BYTES_MAX: u64 = 32 << 20;
 /// Files end at every index that is a multiple of this.
-pub(super) const BLOCK_ENTRIES: u64 = 4_096;
+pub(super) const ENTRIES_PER_ARCHIVE_BLOCK: u64 = 4_096;
 
 /// The properties of an entry that determine file boundaries.
 #[derive(Clone, Copy, Debug)]
@@ -31,12 +31,16 @@ pub(super) struct EntryInfo {
 
 /// Given the entries after the last file, returns how many form the next file, or `None` if that is not
 /// complete yet. `window` is in the unit of the entries' timestamps.
-pub(super) fn next_file(entries: impl IntoIterator<Item = EntryInfo>, window: u64) -> Option<usize> {
+pub(super) fn next_file_entry_count(
+    entries: impl IntoIterator<Item = EntryInfo>,
+    window: u64,
+) -> Option<usize> {
     let (mut bytes, mut active_window) = (0, None);
     for (count, entry) in entries.into_iter().enumerate() {
         let is_later = entry.timestamp != 0
             && active_window.is_some_and(|active_window| entry.timestamp / window != active_window);
-        let is_full = entry.index.is_multiple_of(BLOCK_ENTRIES) || bytes + entry.bytes > BYTES_MAX;
+        let is_full = entry.index.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK)
+            || bytes + entry.bytes > ARCHIVE_FILE_BYTES_MAX;
         if count > 0 && (is_later || is_full) {
             return Some(count);
         }
@@ -68,9 +72,9 @@ mod tests {
     }
 
     /// Returns the first index of every complete file.
-    fn files(log: &[EntryInfo]) -> Vec<u64> {
+    fn complete_file_start_indexes(log: &[EntryInfo]) -> Vec<u64> {
         let (mut firsts, mut rest) = (Vec::new(), log);
-        while let Some(count) = next_file(rest.iter().copied(), 10) {
+        while let Some(count) = next_file_entry_count(rest.iter().copied(), 10) {
             firsts.push(rest[0].index);
             rest = &rest[count..];
         }
@@ -81,19 +85,22 @@ mod tests {
     fn file_ends_with_its_window_and_idle_entries_complete_none() {
         let busy = |timestamp| (timestamp, false);
         let idle = |timestamp| (timestamp, true);
-        assert_eq!(files(&log(1, &[busy(1), busy(9), busy(12), busy(13)])), [1]);
-        assert_eq!(files(&log(1, &[busy(1), idle(11), idle(21), busy(35), idle(41)])), [1, 2]);
-        assert_eq!(files(&log(1, &[idle(1), idle(11), idle(21)])), [0; 0]);
+        assert_eq!(complete_file_start_indexes(&log(1, &[busy(1), busy(9), busy(12), busy(13)])), [1]);
+        assert_eq!(
+            complete_file_start_indexes(&log(1, &[busy(1), idle(11), idle(21), busy(35), idle(41)])),
+            [1, 2]
+        );
+        assert_eq!(complete_file_start_indexes(&log(1, &[idle(1), idle(11), idle(21)])), [0; 0]);
         // An entry without a timestamp, such as a new leader's first, does not end a file.
-        assert_eq!(files(&log(1, &[busy(1), idle(0), busy(2), idle(11)])), [1]);
+        assert_eq!(complete_file_start_indexes(&log(1, &[busy(1), idle(0), busy(2), idle(11)])), [1]);
     }
 
     #[test]
     fn boundaries_are_independent_of_the_start_index() {
         let timestamps: Vec<(u64, bool)> = (0..9_000).map(|index| (index / 7, index % 50 == 3)).collect();
-        let all = files(&log(1, &timestamps));
+        let all = complete_file_start_indexes(&log(1, &timestamps));
         for skipped in [1, 5, 68, 69, 70, 71, 500, 4_094, 4_095, 4_096] {
-            let later = files(&log(1 + skipped as u64, &timestamps[skipped..]));
+            let later = complete_file_start_indexes(&log(1 + skipped as u64, &timestamps[skipped..]));
             let same = all.iter().filter(|first| later.contains(first)).count();
             assert!(later.len() - same <= 1, "only the first file differs: {skipped}");
         }
@@ -102,7 +109,7 @@ mod tests {
     #[test]
     fn long_entries_fill_a_file() {
         let entry = |index| EntryInfo { index, timestamp: 5, bytes: 20 << 20, is_idle: false };
-        assert_eq!(next_file([entry(1)], 10), None);
-        assert_eq!(next_file([entry(1), entry(2)], 10), Some(1));
+        assert_eq!(next_file_entry_count([entry(1)], 10), None);
+        assert_eq!(next_file_entry_count([entry(1), entry(2)], 10), Some(1));
     }
 }

@@ -26,7 +26,7 @@ pub(crate) struct ArchivePosition {
 
 /// The archived ranges of one group, ordered by first entry.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Catalogue {
+pub(crate) struct LogArchiveCatalogue {
     ranges: Vec<LogRange>,
     /// Error messages for the files that cannot be read.
     pub(crate) corrupt: Vec<String>,
@@ -61,7 +61,7 @@ impl ArchivePosition {
 /// The first bucket that is not full, and the ranges in the full buckets.
 type FullBuckets = (u64, Vec<(u64, u64, u64, u64)>);
 
-impl Catalogue {
+impl LogArchiveCatalogue {
     /// Lists all of a group's ranges in an archive. The result is empty for an unknown group.
     pub(crate) fn open(disk: &dyn Disk, owner: LogOwner) -> Result<Self, ArchiveError> {
         let directory = group_dir(owner);
@@ -199,7 +199,7 @@ mod tests {
     }
 
     fn chain(disk: &MemoryDisk, first: u64) -> Vec<(u64, u64)> {
-        let catalogue = Catalogue::open(disk, OWNER).unwrap();
+        let catalogue = LogArchiveCatalogue::open(disk, OWNER).unwrap();
         catalogue.chain_from(first).iter().map(|range| (range.first, range.last)).collect()
     }
 
@@ -216,7 +216,7 @@ mod tests {
         assert!(chain(&disk, 0).is_empty() && chain(&disk, 70_005).is_empty());
         assert_eq!(chain(&disk, 70_010), [(70_010, 70_011)]);
 
-        Catalogue::open(&disk, OWNER).unwrap().write(&disk, OWNER, 1).unwrap();
+        LogArchiveCatalogue::open(&disk, OWNER).unwrap().write(&disk, OWNER, 1).unwrap();
         assert_eq!(chain(&disk, 1), expected);
         let path = group_dir(OWNER).join("catalogue");
         for offset in 0..disk.open(&path).unwrap().size().unwrap() {
@@ -225,7 +225,7 @@ mod tests {
             assert!(disk.flip(&path, offset, 3));
         }
 
-        let mut catalogue = Catalogue::open(&disk, OWNER).unwrap();
+        let mut catalogue = LogArchiveCatalogue::open(&disk, OWNER).unwrap();
         catalogue.remove_before(&disk, OWNER, 13, 1).unwrap();
         assert!(chain(&disk, 1).is_empty());
         assert_eq!(chain(&disk, 13), expected[1..]);
@@ -246,7 +246,7 @@ mod tests {
 
         let path = path_of(OWNER, &LogRange { first: 1, last: 9, time: 0, bytes: 0 });
         assert!(disk.flip(&path, 30, 1));
-        let catalogue = Catalogue::open(&disk, OWNER).unwrap();
+        let catalogue = LogArchiveCatalogue::open(&disk, OWNER).unwrap();
         assert!(
             catalogue.ranges().is_empty() && catalogue.corrupt[0].contains("header checksum does not match")
         );

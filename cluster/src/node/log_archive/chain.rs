@@ -47,7 +47,7 @@ pub(super) fn digest(entry: &CommittedEntry) -> NonZeroU64 {
 
 /// The state that a reader starts from.
 #[derive(Clone, Copy)]
-struct Base {
+struct ChainStartState {
     group: GroupId,
     index: u64,
     latest: u64,
@@ -55,16 +55,16 @@ struct Base {
 
 /// The part of one group's log that a reader has verified.
 #[derive(Default)]
-pub(crate) struct Chain {
-    base: Option<Base>,
+pub(crate) struct VerifiedLogChain {
+    base: Option<ChainStartState>,
     /// The last verified entry and its digest.
     tip: Option<(LogPosition, NonZeroU64)>,
 }
 
-impl Chain {
+impl VerifiedLogChain {
     /// Starts from a state that contains the log up to `index`, with no log time later than `latest`.
     pub(crate) fn after(group: GroupId, index: u64, latest: u64) -> Self {
-        Self { base: Some(Base { group, index, latest }), tip: None }
+        Self { base: Some(ChainStartState { group, index, latest }), tip: None }
     }
 
     /// Verifies the next file, which may overlap the one before. After an error the chain is unchanged.
@@ -89,7 +89,7 @@ impl Chain {
     /// Whether the reader already has another entry at this index.
     fn contradicts(&self, entry: &CommittedEntry) -> bool {
         let index = entry.position.index;
-        let is_too_late = |base: Base| {
+        let is_too_late = |base: ChainStartState| {
             index <= base.index
                 && entry.entry_batch().is_some_and(|batch| log_time_of(base.group, &batch) > base.latest)
         };
@@ -101,10 +101,10 @@ impl Chain {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entry_batch::Packer;
+    use crate::entry_batch::EntryBatchPacker;
 
     fn entry(index: u64, term: u64, time: u64) -> CommittedEntry {
-        let body = Packer::default().finish_at(time);
+        let body = EntryBatchPacker::default().finish_at(time);
         CommittedEntry { position: LogPosition { term, index }, kind: 2, timestamp: time, body }
     }
 
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn a_fork_with_the_same_indexes_and_terms_is_detected() {
         let (old, new) = (entry(2, 1, 20), entry(2, 1, 70));
-        let mut chain = Chain::default();
+        let mut chain = VerifiedLogChain::default();
         chain.extend(&file(None, &[entry(1, 1, 10), old.clone()])).unwrap();
         assert_eq!(chain.extend(&file(Some(&new), &[entry(3, 1, 80)])), Err(ForkError { index: 3 }));
         assert_eq!(chain.extend(&file(None, &[new, entry(3, 1, 80)])), Err(ForkError { index: 2 }));
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn files_without_a_link_are_accepted_unless_the_term_decreases() {
-        let mut chain = Chain::default();
+        let mut chain = VerifiedLogChain::default();
         chain.extend(&file(None, &[entry(1, 2, 10)])).unwrap();
         chain.extend(&file(None, &[entry(2, 3, 20)])).unwrap();
         assert_eq!(chain.extend(&file(None, &[entry(3, 2, 30)])), Err(ForkError { index: 3 }));
@@ -133,7 +133,7 @@ mod tests {
     #[test]
     fn a_backup_of_another_history_is_detected() {
         let archived = file(None, &[entry(1, 1, 10), entry(2, 1, 70), entry(3, 1, 80)]);
-        assert_eq!(Chain::after(GroupId(1), 2, 20).extend(&archived), Err(ForkError { index: 2 }));
-        assert_eq!(Chain::after(GroupId(1), 2, 70).extend(&archived), Ok(()));
+        assert_eq!(VerifiedLogChain::after(GroupId(1), 2, 20).extend(&archived), Err(ForkError { index: 2 }));
+        assert_eq!(VerifiedLogChain::after(GroupId(1), 2, 70).extend(&archived), Ok(()));
     }
 }

@@ -15,7 +15,7 @@ use fen_store::log_archive::{self as files, ArchiveError, LogOwner};
 use std::num::NonZeroU64;
 use std::time::Duration;
 
-const MARKER: &str = "diverged";
+const DIVERGED_MARKER_FILE: &str = "diverged";
 const MARKER_VERSION: u8 = 1;
 /// How long a leader may take to confirm where its log ends.
 const READ_INDEX_TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,18 +27,23 @@ pub(super) fn mark_diverged(
     next: u64,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    files::put(disk, &group_dir(owner).join(MARKER), &cold::pack(MARKER_VERSION, &next, checksum), writer)
+    files::put(
+        disk,
+        &group_dir(owner).join(DIVERGED_MARKER_FILE),
+        &cold::pack(MARKER_VERSION, &next, checksum),
+        writer,
+    )
 }
 
 /// Whether the marker applies to an archive that ends before `next`.
 pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Result<bool, ArchiveError> {
-    let bytes = read_file(disk, &group_dir(owner).join(MARKER))?;
+    let bytes = read_file(disk, &group_dir(owner).join(DIVERGED_MARKER_FILE))?;
     let marked: Option<u64> = bytes.and_then(|bytes| cold::unpack(MARKER_VERSION, &bytes, checksum));
     Ok(marked.is_some_and(|marked| next <= marked))
 }
 
 /// The result of comparing an archive with a log.
-pub(super) enum Continuity {
+pub(super) enum ArchiveContinuity {
     /// The log continues the archive.
     Same {
         /// The link for the next file, if the log or the archive has the entry before it.
@@ -85,8 +90,10 @@ impl ArchiveEnd {
     pub(super) async fn compare<M: StateMachine>(
         &self,
         group: &ReplicationGroup<M>,
-    ) -> Result<Continuity, GroupError> {
-        let Some(last) = self.next.checked_sub(1) else { return Ok(Continuity::Same { previous: None }) };
+    ) -> Result<ArchiveContinuity, GroupError> {
+        let Some(last) = self.next.checked_sub(1) else {
+            return Ok(ArchiveContinuity::Same { previous: None });
+        };
         let archived = self.entries.last().filter(|entry| entry.position.index == last);
         let is_same = if last < group.first_log_index() {
             // The entry is purged. At most its term is left to compare.
@@ -98,21 +105,21 @@ impl ArchiveEnd {
         } else {
             // The archive was read first, so a confirmed leader of the same history has committed all of it.
             return Ok(match tokio::time::timeout(READ_INDEX_TIMEOUT, group.read_index()).await {
-                Ok(Ok(committed)) if committed < last => Continuity::Diverged,
-                Ok(_) | Err(_) => Continuity::Unknown,
+                Ok(Ok(committed)) if committed < last => ArchiveContinuity::Diverged,
+                Ok(_) | Err(_) => ArchiveContinuity::Unknown,
             });
         };
         if !is_same {
-            return Ok(Continuity::Diverged);
+            return Ok(ArchiveContinuity::Diverged);
         }
         let Some(before) = self.resume_at.checked_sub(1) else {
-            return Ok(Continuity::Same { previous: None });
+            return Ok(ArchiveContinuity::Same { previous: None });
         };
         let previous = match self.entries.iter().find(|entry| entry.position.index == before) {
             Some(entry) => Some(digest(entry)),
             None => entry_at(group, before).await?.as_ref().map(digest),
         };
-        Ok(Continuity::Same { previous })
+        Ok(ArchiveContinuity::Same { previous })
     }
 }
 

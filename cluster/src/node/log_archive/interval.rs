@@ -17,19 +17,22 @@ fn path(cluster: u128) -> PathBuf {
 }
 
 /// The published interval; `None` in an archive of a release up to 0.3.0.
-pub(crate) fn interval(disk: &dyn Disk, cluster: u128) -> Result<Option<Duration>, ArchiveError> {
+pub(crate) fn read_archive_interval(
+    disk: &dyn Disk,
+    cluster: u128,
+) -> Result<Option<Duration>, ArchiveError> {
     let bytes = read_file(disk, &path(cluster))?;
     Ok(bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum)).map(Duration::from_secs))
 }
 
 /// Writes the interval unless it is already there.
-pub(super) fn publish(
+pub(super) fn publish_archive_interval(
     disk: &dyn Disk,
     cluster: u128,
     every: Duration,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    if interval(disk, cluster)? == Some(every) {
+    if read_archive_interval(disk, cluster)? == Some(every) {
         return Ok(());
     }
     files::put(disk, &path(cluster), &cold::pack(VERSION, &every.as_secs(), checksum), writer)

@@ -1,18 +1,18 @@
 //! Merges small files. A lightly used log gets a file for each window with activity, which is thousands per
 //! day.
 //!
-//! Files end at every index that is a multiple of [`BLOCK_ENTRIES`]. At such a boundary the files before it
-//! are merged, and once a bucket is full all its files are, into files of up to [`BYTES_MAX`].
+//! Files end at every index that is a multiple of [`ENTRIES_PER_ARCHIVE_BLOCK`]. At such a boundary the files before it
+//! are merged, and once a bucket is full all its files are, into files of up to [`ARCHIVE_FILE_BYTES_MAX`].
 //!
 //! **Invariants.** A merged file is complete and durable before the files that it replaces are removed, and a
 //! reader of one of those finds its entries in the merged file ([`read`]). Several nodes may perform the same
 //! merge, because a file's name determines its contents. A corrupt file and its neighbours are left
 //! unchanged.
 
-use super::boundaries::{BLOCK_ENTRIES, BYTES_MAX};
-use super::chain::{Chain, LinkedEntries, digest};
+use super::boundaries::{ARCHIVE_FILE_BYTES_MAX, ENTRIES_PER_ARCHIVE_BLOCK};
+use super::chain::{LinkedEntries, VerifiedLogChain, digest};
 use super::file_ops::{read_file, remove};
-use super::{Catalogue, from_archive_entry, group_dir, path_of};
+use super::{LogArchiveCatalogue, from_archive_entry, group_dir, path_of};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, Entry, LogOwner, LogRange, directory_of};
 
@@ -24,13 +24,13 @@ pub(super) fn merge_completed(
     writer: u64,
 ) -> Result<(), ArchiveError> {
     let next = last.last + 1;
-    if !next.is_multiple_of(BLOCK_ENTRIES) {
+    if !next.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK) {
         return Ok(());
     }
     let bucket = directory_of(last.first);
     let is_full = directory_of(next) != bucket;
-    let first = if is_full { 0 } else { next - BLOCK_ENTRIES };
-    let catalogue = Catalogue::open(disk, owner)?;
+    let first = if is_full { 0 } else { next - ENTRIES_PER_ARCHIVE_BLOCK };
+    let catalogue = LogArchiveCatalogue::open(disk, owner)?;
     let is_candidate =
         |range: &&LogRange| directory_of(range.first) == bucket && range.first >= first && range.last < next;
     let Some(first_index) = catalogue.ranges().iter().find(is_candidate).map(|range| range.first) else {
@@ -38,7 +38,7 @@ pub(super) fn merge_completed(
     };
     let chain: Vec<LogRange> =
         catalogue.chain_from(first_index).into_iter().take_while(|file| is_candidate(&file)).collect();
-    for run in runs(&chain) {
+    for run in mergeable_file_runs(&chain) {
         let Some(merged) = merge(disk, owner, run, writer)? else { continue };
         let is_replaced =
             |range: &&LogRange| **range != merged && range.first >= merged.first && range.last <= merged.last;
@@ -50,10 +50,10 @@ pub(super) fn merge_completed(
 }
 
 /// Groups consecutive files into runs that fit the maximum file size. Runs of a single file are omitted.
-fn runs(chain: &[LogRange]) -> Vec<&[LogRange]> {
+fn mergeable_file_runs(chain: &[LogRange]) -> Vec<&[LogRange]> {
     let (mut runs, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (index, file) in chain.iter().enumerate() {
-        if index > start && bytes + file.bytes > BYTES_MAX {
+        if index > start && bytes + file.bytes > ARCHIVE_FILE_BYTES_MAX {
             runs.push(&chain[start..index]);
             (start, bytes) = (index, 0);
         }
@@ -78,7 +78,7 @@ fn merge(
         parts.push(bytes);
     }
     let mut entries: Vec<Entry<'_>> = Vec::new();
-    let (mut chain, mut link) = (Chain::default(), None);
+    let (mut chain, mut link) = (VerifiedLogChain::default(), None);
     for (file, bytes) in run.iter().zip(&parts) {
         let next = entries.last().map_or(file.first, |entry| entry.index + 1);
         match files::decode(owner, bytes, &file.name()) {
@@ -159,7 +159,7 @@ mod tests {
     }
 
     fn index_ranges(disk: &MemoryDisk) -> Vec<(u64, u64)> {
-        let catalogue = Catalogue::open(disk, OWNER).unwrap();
+        let catalogue = LogArchiveCatalogue::open(disk, OWNER).unwrap();
         catalogue.ranges().iter().map(|file| (file.first, file.last)).collect()
     }
 
@@ -167,11 +167,11 @@ mod tests {
     fn small_files_are_merged_and_stay_readable() {
         let disk = MemoryDisk::new();
         // An archive that was started in the middle of a block.
-        let small = write_files(&disk, (4_000, 2 * BLOCK_ENTRIES), 700);
+        let small = write_files(&disk, (4_000, 2 * ENTRIES_PER_ARCHIVE_BLOCK), 700);
         merge_completed(&disk, OWNER, &small[2], 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), small.len(), "no merge before a block is complete");
         merge_completed(&disk, OWNER, small.last().unwrap(), 1).unwrap();
-        assert_eq!(index_ranges(&disk), [(4_000, 4_699), (4_700, 2 * BLOCK_ENTRIES - 1)]);
+        assert_eq!(index_ranges(&disk), [(4_000, 4_699), (4_700, 2 * ENTRIES_PER_ARCHIVE_BLOCK - 1)]);
         let entries = read(&disk, OWNER, &small[3]).unwrap().entries;
         let (first, last) = (entries.first().unwrap(), entries.last().unwrap());
         assert_eq!((first.position.index, last.position.index), (small[3].first, small[3].last));
@@ -181,9 +181,15 @@ mod tests {
     #[test]
     fn files_of_two_histories_are_not_merged() {
         let disk = MemoryDisk::new();
-        write_files(&disk, (1, BLOCK_ENTRIES - 1), 2_000);
-        let entry =
-            Entry { index: BLOCK_ENTRIES - 1, term: 1, kind: 2, timestamp: 5, time: 0, body: b"other" };
+        write_files(&disk, (1, ENTRIES_PER_ARCHIVE_BLOCK - 1), 2_000);
+        let entry = Entry {
+            index: ENTRIES_PER_ARCHIVE_BLOCK - 1,
+            term: 1,
+            kind: 2,
+            timestamp: 5,
+            time: 0,
+            body: b"other",
+        };
         let (last, bytes) = files::encode_after(OWNER, std::num::NonZeroU64::new(1), &[entry]);
         files::put(&disk, &path_of(OWNER, &last), &bytes, 1).unwrap();
         merge_completed(&disk, OWNER, &last, 1).unwrap();

@@ -4,27 +4,30 @@
 //! **Invariants.** Erasures from any node are applied before anything is copied. Texts that arrive in between
 //! are fetched in the next round. No payment depends on this, so an unresponsive node is skipped until then.
 
-use super::{CHUNK_BYTES_MAX, ERASED, PLAIN, WITH_LOANS, digest, parse_erased_range};
+use super::{
+    CHUNK_BYTES_MAX, ERASED_EXTENSION, WITH_LOANS_EXTENSION, WITHOUT_LOANS_EXTENSION, digest,
+    parse_erased_range,
+};
 use crate::error::ServeError;
-use crate::node::router::Router;
-use crate::peer_request::TextsRequest;
+use crate::node::router::ShardRouter;
+use crate::peer_request::RemittanceTextsRequest;
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// The interval between rounds.
-const SYNC_INTERVAL: Duration = Duration::from_mins(1);
+const TEXT_SYNC_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The delay before the first round, by which a newly started node has connected to its peers.
 const INITIAL_DELAY: Duration = Duration::from_secs(5);
 
 /// Synchronises with the other nodes until this node stops.
-pub(crate) async fn run(router: Router) {
+pub(crate) async fn sync_remittance_texts(router: ShardRouter) {
     let mut delay = INITIAL_DELAY;
     loop {
         tokio::time::sleep(delay).await;
-        delay = SYNC_INTERVAL;
+        delay = TEXT_SYNC_INTERVAL;
         let directory = router.directory();
         for (id, entry) in directory.nodes.iter().filter(|(id, _)| NodeId(**id) != router.node()) {
             let sync_peer = SyncPeer { router: &router, node: NodeId(*id), address: &entry.peer_address };
@@ -45,7 +48,7 @@ fn ignore_rejection<T>(result: Result<T, ServeError>) -> Result<(), ServeError> 
 
 /// A peer to synchronise with.
 struct SyncPeer<'a> {
-    router: &'a Router,
+    router: &'a ShardRouter,
     node: NodeId,
     address: &'a str,
 }
@@ -59,7 +62,11 @@ impl SyncPeer<'_> {
         loop {
             let lines = self
                 .router
-                .request_texts(self.node, self.address, &TextsRequest::Names(local_digest, after.clone()))
+                .request_texts(
+                    self.node,
+                    self.address,
+                    &RemittanceTextsRequest::Names(local_digest, after.clone()),
+                )
                 .await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
             let Some(last) = lines.lines().next_back() else { break };
@@ -70,17 +77,20 @@ impl SyncPeer<'_> {
             let (key, kind) = name.split_once('.')?;
             Some((u128::from_str_radix(key, 16).ok()?, kind))
         });
-        let (erased, stored): (Vec<_>, Vec<_>) = kinds.partition(|(_, kind)| kind.starts_with(ERASED));
+        let (erased, stored): (Vec<_>, Vec<_>) =
+            kinds.partition(|(_, kind)| kind.starts_with(ERASED_EXTENSION));
         for (key, kind) in &erased {
             let (offset, length) = parse_erased_range(kind).unwrap_or_default();
             let query = wire::TextsQuery { key: records::halves(*key), of_loans: false, offset, length };
-            ignore_rejection(self.router.serve_texts(TextsRequest::Erase(query)).await)?;
+            ignore_rejection(self.router.serve_texts(RemittanceTextsRequest::Erase(query)).await)?;
         }
-        let is_erased =
-            |key: u128| erased.contains(&(key, ERASED)) || local.contains(&format!("{key:032x}.{ERASED}"));
+        let is_erased = |key: u128| {
+            erased.contains(&(key, ERASED_EXTENSION))
+                || local.contains(&format!("{key:032x}.{ERASED_EXTENSION}"))
+        };
         for (key, kind) in stored {
-            if [PLAIN, WITH_LOANS].contains(&kind) && !is_erased(key) {
-                ignore_rejection(self.copy(key, kind == WITH_LOANS).await)?;
+            if [WITHOUT_LOANS_EXTENSION, WITH_LOANS_EXTENSION].contains(&kind) && !is_erased(key) {
+                ignore_rejection(self.copy(key, kind == WITH_LOANS_EXTENSION).await)?;
             }
         }
         Ok(())
@@ -90,7 +100,7 @@ impl SyncPeer<'_> {
     async fn local_names(&self) -> Result<BTreeSet<String>, ServeError> {
         let (mut local, mut after) = (BTreeSet::new(), String::new());
         loop {
-            let lines = self.router.serve_texts(TextsRequest::Names([0; 32], after)).await?;
+            let lines = self.router.serve_texts(RemittanceTextsRequest::Names([0; 32], after)).await?;
             let lines = String::from_utf8_lossy(&lines).into_owned();
             let Some(last) = lines.lines().next_back() else { return Ok(local) };
             after = String::from(last);
@@ -104,8 +114,10 @@ impl SyncPeer<'_> {
         loop {
             let length = CHUNK_BYTES_MAX as u64;
             let query = wire::TextsQuery { key: records::halves(key), of_loans: false, offset, length };
-            let response =
-                self.router.request_texts(self.node, self.address, &TextsRequest::Read(query)).await?;
+            let response = self
+                .router
+                .request_texts(self.node, self.address, &RemittanceTextsRequest::Read(query))
+                .await?;
             let chunk: wire::TextsPiece =
                 crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             // The peer has erased them in the meantime.
@@ -114,7 +126,9 @@ impl SyncPeer<'_> {
             }
             offset += chunk.content.len() as u64;
             let is_last = offset >= chunk.size;
-            self.router.serve_texts(TextsRequest::Store(wire::TextsPiece { has_loans, ..chunk })).await?;
+            self.router
+                .serve_texts(RemittanceTextsRequest::Store(wire::TextsPiece { has_loans, ..chunk }))
+                .await?;
             if is_last {
                 return Ok(());
             }

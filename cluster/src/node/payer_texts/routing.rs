@@ -1,9 +1,9 @@
 //! The router's operations on payment texts.
 
-use super::{KEYS_MAX, ids_message};
+use super::{TEXT_KEYS_PER_RESPONSE_MAX, ids_message};
 use crate::error::ServeError;
-use crate::node::router::Router;
-use crate::peer_request::{PeerRequest, TextsRequest};
+use crate::node::router::ShardRouter;
+use crate::peer_request::{PeerRequest, RemittanceTextsRequest};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_net::NodeId;
@@ -11,9 +11,9 @@ use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 
-impl Router {
+impl ShardRouter {
     /// Handles a request on this node, whether or not it is the leader.
-    pub(crate) async fn serve_texts(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
+    pub(crate) async fn serve_texts(&self, request: RemittanceTextsRequest) -> Result<Bytes, ServeError> {
         match self.texts.get() {
             Some(store) => store.serve(request).await,
             None => Err(ServeError::Unavailable("the node is still starting".to_owned())),
@@ -23,7 +23,7 @@ impl Router {
     /// Sends a request to all nodes concurrently and returns each node's result.
     async fn broadcast_texts(
         &self,
-        request: &TextsRequest,
+        request: &RemittanceTextsRequest,
         deadline: Instant,
     ) -> Vec<(NodeId, Result<Bytes, ServeError>)> {
         let directory = self.directory();
@@ -40,7 +40,7 @@ impl Router {
         &self,
         node: NodeId,
         address: &str,
-        request: &TextsRequest,
+        request: &RemittanceTextsRequest,
     ) -> Result<Bytes, ServeError> {
         if node == self.node() {
             return self.serve_texts(request.clone()).await;
@@ -52,7 +52,7 @@ impl Router {
     /// Runs a command on every node and reports the nodes on which it failed.
     pub(crate) async fn apply_texts_on_all_nodes(
         &self,
-        request: &TextsRequest,
+        request: &RemittanceTextsRequest,
         deadline: Instant,
     ) -> wire::TextsNodes {
         let mut nodes = wire::TextsNodes::default();
@@ -74,11 +74,11 @@ impl Router {
         let read = |response: Bytes| -> Result<wire::TextsPiece, ServeError> {
             crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)
         };
-        let local = read(self.serve_texts(TextsRequest::Read(query)).await?)?;
+        let local = read(self.serve_texts(RemittanceTextsRequest::Read(query)).await?)?;
         if local.size > 0 {
             return Ok(local);
         }
-        for (_node, response) in self.broadcast_texts(&TextsRequest::Read(query), deadline).await {
+        for (_node, response) in self.broadcast_texts(&RemittanceTextsRequest::Read(query), deadline).await {
             if let Ok(chunk) = response.and_then(read)
                 && chunk.size > 0
             {
@@ -92,12 +92,12 @@ impl Router {
     /// unless they were down.
     pub(crate) async fn texts_keys(&self, query: wire::TextsQuery, deadline: Instant) -> wire::Ids {
         let mut keys = BTreeSet::new();
-        for (_node, response) in self.broadcast_texts(&TextsRequest::List(query), deadline).await {
+        for (_node, response) in self.broadcast_texts(&RemittanceTextsRequest::List(query), deadline).await {
             let found = response
                 .ok()
                 .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
             keys.extend(found.unwrap_or_default().ids.into_iter().map(|id| records::wide(Some(id))));
         }
-        ids_message(keys.into_iter().take(KEYS_MAX))
+        ids_message(keys.into_iter().take(TEXT_KEYS_PER_RESPONSE_MAX))
     }
 }

@@ -5,7 +5,7 @@
 //! replica moves by a change of the desired state, so the next leader finishes it. The timers are local to the
 //! directory's leader and restart after a failover, which can only delay a move.
 
-use super::{Round, sorted};
+use super::{ReconcilerRound, sorted};
 use crate::config::BalancerConfig;
 use crate::directory::placement::{
     ClusterPlacement, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
@@ -13,7 +13,7 @@ use crate::directory::placement::{
 use crate::directory::{BalancerChange, Directory, DirectoryChange};
 use crate::node::clocks::SKEW_MAX_NS;
 use crate::node::plan::BalancerView;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::MembershipRequest;
 use fen_api::wire;
 use fen_net::NodeId;
@@ -23,11 +23,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The minimum interval between two moves, so that their pauses do not add up for a client.
-const MOVE_INTERVAL: Duration = Duration::from_secs(1);
+const BALANCER_MOVE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// A node is unfit once the same move to it has been tried this often. It may be handing a leadership back.
-const ATTEMPTS_MAX: u32 = 3;
+const MOVE_ATTEMPTS_MAX: u32 = 3;
 /// How long an attempt is remembered.
-const ATTEMPT_TTL: Duration = Duration::from_mins(10);
+const MOVE_ATTEMPT_TTL: Duration = Duration::from_mins(10);
 
 /// The balancer's timers, which the directory's leader keeps between rounds.
 pub(super) struct BalancerTimers {
@@ -35,7 +35,7 @@ pub(super) struct BalancerTimers {
     /// The time since which each unresponsive node has been so.
     down_since: BTreeMap<u64, Instant>,
     /// The facts whose change restarts the settling period, and the time of their last change.
-    conditions: Option<(Conditions, Instant)>,
+    conditions: Option<(BalancerConditions, Instant)>,
     /// The revision of the current hold, and the time at which it was first seen.
     hold: Option<(u64, Instant)>,
     /// The number of attempts and the time of the last, by shard and target node.
@@ -44,7 +44,7 @@ pub(super) struct BalancerTimers {
 }
 
 #[derive(PartialEq)]
-struct Conditions {
+struct BalancerConditions {
     /// Whether each node is unresponsive, and its zone.
     nodes: Vec<(u64, bool, Option<String>)>,
     is_automatic: bool,
@@ -64,13 +64,13 @@ impl BalancerTimers {
     }
 
     /// Updates the timers at the start of a round.
-    pub(super) fn observe(&mut self, router: &Router, directory: &Directory) {
+    pub(super) fn observe(&mut self, router: &ShardRouter, directory: &Directory) {
         let (now, state) = (Instant::now(), &directory.balancer);
         let is_down = |node: &u64| *node != router.node().0 && router.clocks().is_unresponsive(*node);
         let since = |node: u64| (node, self.down_since.get(&node).copied().unwrap_or(now));
         self.down_since = directory.nodes.keys().copied().filter(is_down).map(since).collect();
         let node = |node: &u64| (*node, self.is_down(*node), state.zones.get(node).cloned());
-        let conditions = Conditions {
+        let conditions = BalancerConditions {
             nodes: directory.nodes.keys().map(node).collect(),
             is_automatic: state.is_automatic,
             is_requested: state.is_requested,
@@ -79,7 +79,7 @@ impl BalancerTimers {
             self.conditions = Some((conditions, now));
             self.attempts.clear();
         }
-        self.attempts.retain(|_, (_, at)| at.elapsed() < ATTEMPT_TTL);
+        self.attempts.retain(|_, (_, at)| at.elapsed() < MOVE_ATTEMPT_TTL);
         let earlier = self.hold;
         self.hold = state.hold.as_ref().map(|hold| {
             earlier.filter(|(revision, _)| *revision == hold.revision).unwrap_or((hold.revision, now))
@@ -108,7 +108,7 @@ impl BalancerTimers {
             NodeState::Lost
         } else if self.is_down(node) {
             NodeState::Down
-        } else if is_skewed || attempts.any(|(_, (count, _))| *count >= ATTEMPTS_MAX) {
+        } else if is_skewed || attempts.any(|(_, (count, _))| *count >= MOVE_ATTEMPTS_MAX) {
             NodeState::Unfit
         } else {
             NodeState::Up
@@ -129,9 +129,9 @@ impl BalancerTimers {
 /// The time that the clock monitor needs to declare a node unresponsive.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(5);
 
-impl Round<'_> {
+impl ReconcilerRound<'_> {
     /// Makes at most one move, and returns the state that `fen cluster rebalance --dry-run` shows.
-    pub(super) async fn balance(&mut self) -> BalancerView {
+    pub(super) async fn rebalance_one_step(&mut self) -> BalancerView {
         let (state, placement) = (&self.directory.balancer, self.placement());
         let waiting = self.waiting_reason();
         let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
@@ -201,7 +201,7 @@ impl Round<'_> {
 
     async fn start_move(&mut self, planned: PlannedMove) {
         self.steps.push(planned.to_string());
-        if self.timers.last_move.is_some_and(|at| at.elapsed() < MOVE_INTERVAL) {
+        if self.timers.last_move.is_some_and(|at| at.elapsed() < BALANCER_MOVE_INTERVAL_MIN) {
             return;
         }
         let PlannedMove { group, from, to, reason } = planned;

@@ -12,7 +12,7 @@
 //! the first. If a node of the child is lost before the third line is complete, the parent resumes with its
 //! customers and the split starts again (`directory/split_abort.rs`).
 
-use super::Round;
+use super::ReconcilerRound;
 use crate::directory::{DirectoryChange, ShardSplit, SplitChange, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -23,14 +23,14 @@ use fen_net::NodeId;
 use fen_raft::GroupId;
 use zerocopy::IntoBytes;
 
-impl Round<'_> {
+impl ReconcilerRound<'_> {
     /// Runs one or more steps of the shard split in progress.
     pub(super) async fn advance_split(&mut self) {
         let Some(shard_split) = self.directory.shard_split.clone() else { return };
         let name = format!("shard {}", shard_split.shard.group);
         let result = match shard_split.end {
             Some(end) => self.end_shard_split(&shard_split, end).await,
-            None => self.step(&shard_split).await,
+            None => self.advance_shard_split(&shard_split).await,
         };
         match result {
             Ok(description) => self.steps.push(format!("{name}: {description}")),
@@ -38,7 +38,7 @@ impl Round<'_> {
         }
     }
 
-    async fn step(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
+    async fn advance_shard_split(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
         let (group, parent) = (shard_split.shard.group, shard_split.parent);
         let (child_id, parent_id) = (GroupId(group), GroupId(parent));
         if let Some((lost, nodes)) = self.restart_nodes(shard_split) {
@@ -66,7 +66,7 @@ impl Round<'_> {
                 self.change(&DirectoryChange::Split { group, change: SplitChange::Release { parent } }).await;
                 return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
-            self.submit_split_command(parent_id, kind::RELEASE, group, shard_split).await?;
+            self.submit_split_command(parent_id, kind::SPLIT_RELEASE_KIND, group, shard_split).await?;
             let response = self.call(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
             let at = at.map_err(|_| {
@@ -85,8 +85,8 @@ impl Round<'_> {
         if self.directory.has_balancer() && shard_split.copied_at.is_none() {
             return self.record_copy(group, parent).await;
         }
-        self.submit_split_command(child_id, kind::TAKE_OVER, parent, shard_split).await?;
-        self.submit_split_command(parent_id, kind::CLOSE, group, shard_split).await?;
+        self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER_KIND, parent, shard_split).await?;
+        self.submit_split_command(parent_id, kind::SPLIT_CLOSE_KIND, group, shard_split).await?;
         self.change(&DirectoryChange::Open { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
     }
@@ -126,9 +126,16 @@ impl Round<'_> {
         let group = shard_split.shard.group;
         if shard_split.is_releasing && shard_split.let_go_at.is_none() {
             // A release may still be in flight. The parent ignores a late one only if it has seen one before.
-            self.submit_split_command(GroupId(shard_split.parent), kind::RELEASE, group, shard_split).await?;
+            self.submit_split_command(
+                GroupId(shard_split.parent),
+                kind::SPLIT_RELEASE_KIND,
+                group,
+                shard_split,
+            )
+            .await?;
         }
-        self.submit_split_command(GroupId(shard_split.parent), kind::RESUME, group, shard_split).await?;
+        self.submit_split_command(GroupId(shard_split.parent), kind::SPLIT_RESUME_KIND, group, shard_split)
+            .await?;
         self.change(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
             SplitOutcome::Open => "split completed".to_owned(),

@@ -4,12 +4,12 @@
 //! **Limit.** The read and the post are not atomic: a post that is concurrent with the closing succeeds. So does
 //! one whose payee's shard does not respond in time, because a reservation must not expire over an outage.
 
-use super::Router;
+use super::ShardRouter;
 use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::caller::Caller;
-use crate::shard::cross_shard_transfer::steps::{self, PAYEE_CLOSED};
+use crate::shard::cross_shard_transfer::steps::{self, PAYEE_CLOSED_MARKER};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -25,7 +25,7 @@ use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
 /// How long the payees' shards have to respond.
-const READ_TIMEOUT: Duration = Duration::from_secs(1);
+const PAYEE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 fn is_post(event: &Transfer) -> bool {
     event.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
@@ -44,17 +44,19 @@ fn remote_payees(books: &ShardLedger, pending_ids: &[TransferId]) -> BTreeMap<Tr
     pending_ids.iter().filter_map(payee).collect()
 }
 
-impl Router {
-    /// Returns a batch of `out` in which the posts to closed payees are marked with [`PAYEE_CLOSED`].
+impl ShardRouter {
+    /// Returns a batch of `out` in which the posts to closed payees are marked with [`PAYEE_CLOSED_MARKER`].
     pub(super) async fn mark_closed_payees(
         &self,
         proposer: &Proposer,
         batch: Bytes,
     ) -> Result<Bytes, ServeError> {
-        if !steps::each::<Transfer>(&batch).is_some_and(|mut events| events.any(|event| is_post(&event))) {
+        if !steps::iter_unaligned_records::<Transfer>(&batch)
+            .is_some_and(|mut events| events.any(|event| is_post(&event)))
+        {
             return Ok(batch);
         }
-        Box::pin(self.mark_posts(proposer, steps::copy(&batch).unwrap_or_default())).await
+        Box::pin(self.mark_posts(proposer, steps::copy_unaligned_records(&batch).unwrap_or_default())).await
     }
 
     async fn mark_posts(&self, proposer: &Proposer, mut events: Vec<Transfer>) -> Result<Bytes, ServeError> {
@@ -72,13 +74,13 @@ impl Router {
         let closed =
             Arc::new(Caller::cluster()).scope(self.closed_accounts(payees.values().copied().collect())).await;
         for post in events.iter_mut().filter(|event| is_post(event)) {
-            if post.timestamp == PAYEE_CLOSED {
+            if post.timestamp == PAYEE_CLOSED_MARKER {
                 // A client cannot set the mark. The book rejects this timestamp with the same status.
-                post.timestamp = Timestamp::new(PAYEE_CLOSED.get() - 1);
+                post.timestamp = Timestamp::new(PAYEE_CLOSED_MARKER.get() - 1);
             } else if post.timestamp.is_zero()
                 && payees.get(&post.pending_id).is_some_and(|payee| closed.contains(payee))
             {
-                post.timestamp = PAYEE_CLOSED;
+                post.timestamp = PAYEE_CLOSED_MARKER;
             }
         }
         Ok(Bytes::copy_from_slice(events.as_bytes()))
@@ -86,7 +88,7 @@ impl Router {
 
     /// Returns those of the accounts that their shards report as closed in time.
     async fn closed_accounts(&self, accounts: BTreeSet<AccountId>) -> BTreeSet<AccountId> {
-        let (directory, deadline) = (self.directory(), Instant::now() + READ_TIMEOUT);
+        let (directory, deadline) = (self.directory(), Instant::now() + PAYEE_LOOKUP_TIMEOUT);
         let mut by_shard: BTreeMap<GroupId, wire::Ids> = BTreeMap::new();
         for account in accounts {
             if let Home::Slot(slot) = home(account)

@@ -1,6 +1,6 @@
 //! Serves requests to the cluster directory when this node is its leader.
 
-use super::Router;
+use super::ShardRouter;
 use crate::clock::ProposalClock;
 use crate::directory::{
     DirectoryChange, registry_entry_batch, registry_entry_batch_at, registry_entry_batch_by,
@@ -21,7 +21,7 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use std::sync::PoisonError;
 
-impl Router {
+impl ShardRouter {
     /// Serves a request to the cluster directory, if this node is its leader.
     pub(super) fn serve_directory(&self, request: PeerRequest) -> BoxFuture<'_, Result<Bytes, GroupError>> {
         self.handle_directory_request(request).boxed()
@@ -56,11 +56,13 @@ impl Router {
                 Ok(group.propose(entry_batch).await?.0)
             }
             PeerRequest::Batches(query) => {
-                let listed = group.read(move |machine| list_files(machine.batches(), &query)).await?;
+                let listed =
+                    group.read(move |machine| list_files(machine.payment_file_registry(), &query)).await?;
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
             PeerRequest::StandingInstructions(query) => {
-                let listed = group.read(move |machine| list_standing(machine.batches(), &query)).await?;
+                let listed =
+                    group.read(move |machine| list_standing(machine.payment_file_registry(), &query)).await?;
                 Ok(Bytes::from(listed.encode_to_vec()))
             }
             PeerRequest::Snapshot(snapshot_request) => {

@@ -1,7 +1,7 @@
 //! Finds the directory leader among the directory's voters, even from a node that does not know the current
 //! leader.
 
-use super::{PEER_TIMEOUT, Router};
+use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::node::access::with_caller;
 use crate::peer_request::PeerRequest;
@@ -10,7 +10,7 @@ use fen_net::{NodeId, StreamKind};
 use fen_raft::{GroupError, GroupId, Peer};
 use tokio::time::Instant;
 
-impl Router {
+impl ShardRouter {
     /// Like [`Self::serve_directory`], but redirects to another voter on timeout, because a node with a full
     /// or hanging disk does not learn who the leader is.
     pub(super) async fn serve_directory_or_redirect(

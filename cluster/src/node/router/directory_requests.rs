@@ -1,6 +1,6 @@
 //! Sends requests to the directory leader, retrying until the deadline, and fetches other nodes' versions.
 
-use super::{PEER_TIMEOUT, RETRY_DELAY, Router};
+use super::{NO_LEADER_RETRY_DELAY, PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
 use crate::error::ServeError;
@@ -16,9 +16,13 @@ use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-impl Router {
+impl ShardRouter {
     /// Submits a change to the directory leader, on whichever node it is.
-    pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
+    pub async fn submit_directory_change(
+        &self,
+        change: &DirectoryChange,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
         let request = PeerRequest::Change(with_requester(change, &self.directory()).encode());
         let reason = self.request_directory(&request, deadline).await?;
         rejection_to_result(&reason)
@@ -62,7 +66,7 @@ impl Router {
             if let Some(rejected) = self.quorum_rejection(GroupId::DIRECTORY) {
                 return Err(rejected);
             }
-            if Instant::now() + RETRY_DELAY >= deadline {
+            if Instant::now() + NO_LEADER_RETRY_DELAY >= deadline {
                 return Err(match error {
                     ServeError::NotLeader(_) => {
                         ServeError::Unavailable("the cluster directory has no leader".to_owned())
@@ -77,7 +81,7 @@ impl Router {
                     | ServeError::Unavailable(_) => error,
                 });
             }
-            tokio::time::sleep(RETRY_DELAY).await;
+            tokio::time::sleep(NO_LEADER_RETRY_DELAY).await;
         }
     }
 

@@ -3,7 +3,7 @@
 //! A shard that fails to respond is remembered for a few seconds, so that most requests during an outage do
 //! not wait for it. It is still queried, and its first response clears the mark.
 
-use super::Router;
+use super::ShardRouter;
 use crate::error::ServeError;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
@@ -18,51 +18,51 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// How long a query waits for a shard before it tries to do without it.
-const GRACE: Duration = Duration::from_millis(200);
+const SHARD_RESPONSE_GRACE: Duration = Duration::from_millis(200);
 /// The same for a shard that recently failed to respond.
-const SHORT_GRACE: Duration = Duration::from_millis(10);
+const SLOW_SHARD_RESPONSE_GRACE: Duration = Duration::from_millis(10);
 /// How long a failure to respond is remembered.
-const MEMORY: Duration = Duration::from_secs(3);
+const SLOW_SHARD_RECORD_TTL: Duration = Duration::from_secs(3);
 /// A shard is considered down if no leader confirms its quorum within this time.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A read of one shard that has not finished.
 pub(crate) type ShardRead<'a> = (GroupId, BoxFuture<'a, Result<Bytes, ServeError>>);
 /// The responses of several shards, ordered by shard.
-pub(crate) type Responses = Vec<(GroupId, Bytes)>;
+pub(crate) type ShardResponses = Vec<(GroupId, Bytes)>;
 /// Decides whether some responses determine a query's result.
-pub(crate) type IsCertain<'a> = &'a (dyn Fn(&Responses) -> bool + Sync);
+pub(crate) type IsResultDetermined<'a> = &'a (dyn Fn(&ShardResponses) -> bool + Sync);
 
 /// The way in which a shard failed to respond.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Outage {
+enum ShardOutageKind {
     Slow,
     Down,
 }
 
 /// The shards that recently failed to respond to this node. Cheap to clone.
 #[derive(Clone, Default)]
-pub(crate) struct SlowShards(Arc<Mutex<BTreeMap<(GroupId, Outage), Instant>>>);
+pub(crate) struct SlowShards(Arc<Mutex<BTreeMap<(GroupId, ShardOutageKind), Instant>>>);
 
 impl SlowShards {
-    fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<(GroupId, Outage), Instant>> {
+    fn lock_outages(&self) -> MutexGuard<'_, BTreeMap<(GroupId, ShardOutageKind), Instant>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn has(&self, group: GroupId, failure: Outage) -> bool {
-        self.lock_outages().get(&(group, failure)).is_some_and(|at| at.elapsed() < MEMORY)
+    fn has(&self, group: GroupId, failure: ShardOutageKind) -> bool {
+        self.lock_outages().get(&(group, failure)).is_some_and(|at| at.elapsed() < SLOW_SHARD_RECORD_TTL)
     }
 
     /// Records a failure. It is not renewed before it expires, so that a shard that has recovered regularly
     /// gets the full grace period.
-    fn record(&self, group: GroupId, failure: Outage) {
+    fn record(&self, group: GroupId, failure: ShardOutageKind) {
         if !self.has(group, failure) {
             self.lock_outages().insert((group, failure), Instant::now());
         }
     }
 
     pub(crate) fn record_slow(&self, group: GroupId) {
-        self.record(group, Outage::Slow);
+        self.record(group, ShardOutageKind::Slow);
     }
 
     pub(crate) fn record_response(&self, group: GroupId) {
@@ -71,12 +71,16 @@ impl SlowShards {
 
     /// Returns how long to wait for a shard before trying to do without it.
     pub(crate) fn grace(&self, group: GroupId) -> Duration {
-        if self.has(group, Outage::Slow) || self.has(group, Outage::Down) { SHORT_GRACE } else { GRACE }
+        if self.has(group, ShardOutageKind::Slow) || self.has(group, ShardOutageKind::Down) {
+            SLOW_SHARD_RESPONSE_GRACE
+        } else {
+            SHARD_RESPONSE_GRACE
+        }
     }
 }
 
 /// Returns all parts of a result, or an error that names every unavailable shard.
-pub(crate) fn all_parts<T>(parts: Vec<Result<T, ServeError>>) -> Result<Vec<T>, ServeError> {
+pub(crate) fn require_all_parts<T>(parts: Vec<Result<T, ServeError>>) -> Result<Vec<T>, ServeError> {
     let missing: Vec<u32> = parts.iter().filter_map(|part| part.as_ref().err()?.code().shard()).collect();
     let mut result: Result<Vec<T>, ServeError> = parts.into_iter().collect();
     if let (Err(ServeError::ShardUnavailable { reason, .. }), [_first, others @ ..]) =
@@ -87,25 +91,25 @@ pub(crate) fn all_parts<T>(parts: Vec<Result<T, ServeError>>) -> Result<Vec<T>, 
     result
 }
 
-impl Router {
+impl ShardRouter {
     pub(crate) fn slow_shards(&self) -> &SlowShards {
         &self.slow_shards
     }
 
     /// Runs reads concurrently and returns their responses. Shards that exceed their grace period are omitted
     /// if the other responses make the result certain.
-    pub(crate) async fn gather(
+    pub(crate) async fn gather_shard_reads(
         &self,
         reads: Vec<ShardRead<'_>>,
-        is_certain: IsCertain<'_>,
-    ) -> Result<Responses, ServeError> {
+        is_certain: IsResultDetermined<'_>,
+    ) -> Result<ShardResponses, ServeError> {
         let started = Instant::now();
         let (mut waiting, mut pending) = (Vec::new(), FuturesUnordered::new());
         for (group, read) in reads {
             waiting.push(group);
             pending.push(async move { (group, read.await) });
         }
-        let (mut responses, mut errors) = (Responses::new(), Vec::new());
+        let (mut responses, mut errors) = (ShardResponses::new(), Vec::new());
         while let Some(grace) = waiting.iter().map(|group| self.slow_shards.grace(*group)).max() {
             let next = match tokio::time::timeout_at(started + grace, pending.next()).await {
                 Ok(next) => next,
@@ -132,7 +136,7 @@ impl Router {
         if errors.is_empty() || (!responses.is_empty() && is_certain(&responses)) {
             return Ok(responses);
         }
-        all_parts(errors).map(|_none| responses)
+        require_all_parts(errors).map(|_none| responses)
     }
 
     /// Runs a read, or returns `None` if its shard turns out to be down. A shard that is only slow is waited for.
@@ -142,10 +146,10 @@ impl Router {
     ) -> Option<Result<Bytes, ServeError>> {
         let is_down = async {
             tokio::time::sleep(self.slow_shards.grace(group)).await;
-            while !self.slow_shards.has(group, Outage::Down) && self.has_quorum(group).await {
+            while !self.slow_shards.has(group, ShardOutageKind::Down) && self.has_quorum(group).await {
                 tokio::time::sleep(PROBE_TIMEOUT).await;
             }
-            self.slow_shards.record(group, Outage::Down);
+            self.slow_shards.record(group, ShardOutageKind::Down);
         };
         tokio::select! {
             biased;

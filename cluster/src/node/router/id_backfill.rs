@@ -9,11 +9,13 @@
 //! The stage is part of each shard's replicated state and every step is idempotent. After a failover, the next
 //! directory leader repeats at most the shard that was in progress.
 
-use super::Router;
+use super::ShardRouter;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::peer_request::ShardQuery;
-use crate::shard::id_entries::{ADVANCE_STAGE, BackfillStage, ByteCode, RecordChange};
+use crate::shard::id_entries::{
+    ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, SingleByteEncoding,
+};
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -27,14 +29,14 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// This node's progress.
 #[derive(Default)]
-pub(super) struct Backfill {
+pub(super) struct IdBackfillProgress {
     is_done: bool,
     /// The shard being listed, and the number that the next new shard had then. A split invalidates the page.
     listed: (u32, u32),
     next_page: u64,
 }
 
-impl Router {
+impl ShardRouter {
     /// Advances the backfill. Returns a description of the remaining work, if there is any.
     pub(crate) async fn record_existing_ids(&self) -> Option<String> {
         let mut progress = self.backfill.lock().await;
@@ -61,7 +63,7 @@ impl Router {
     async fn backfill_shards(
         &self,
         directory: &Directory,
-        progress: &mut Backfill,
+        progress: &mut IdBackfillProgress,
     ) -> Result<Option<GroupId>, ServeError> {
         let until = Instant::now() + ROUND_DURATION;
         let mut incomplete = Vec::new();
@@ -87,7 +89,7 @@ impl Router {
         &self,
         directory: &Directory,
         group: GroupId,
-        progress: &mut Backfill,
+        progress: &mut IdBackfillProgress,
         until: Instant,
     ) -> Result<BackfillStage, ServeError> {
         let listed = (group.0, directory.next_shard());
@@ -103,7 +105,8 @@ impl Router {
             }
             let foreign =
                 listing.entries.iter().filter(|entry| directory.home_shard_of(entry.object.id) != group);
-            let records: Vec<_> = foreign.map(|entry| entry.with_code(RecordChange::Register)).collect();
+            let records: Vec<_> =
+                foreign.map(|entry| entry.with_code(ForwardingRecordChange::Register)).collect();
             self.change_records(records, Instant::now() + STEP_TIMEOUT).await?;
             if !listing.has_more {
                 self.advance_stage(group, BackfillStage::Exported).await?;
@@ -118,6 +121,8 @@ impl Router {
 
     async fn advance_stage(&self, group: GroupId, stage: BackfillStage) -> Result<(), ServeError> {
         let body = Bytes::from(vec![stage.number()]);
-        self.submit_as_cluster(group, ADVANCE_STAGE, body, Instant::now() + STEP_TIMEOUT).await.map(drop)
+        self.submit_as_cluster(group, ADVANCE_BACKFILL_STAGE, body, Instant::now() + STEP_TIMEOUT)
+            .await
+            .map(drop)
     }
 }

@@ -19,13 +19,15 @@
 //! either applied before it responds or never. Commands not yet proposed are dropped, because a command is
 //! submitted only in the term in which it was announced.
 
-use super::Router;
+use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::ShardQuery;
 use crate::shard::books::ShardLedger;
-use crate::shard::id_entries::{self, BackfillStage, IdEntry, Presence, Purpose, RecordChange};
+use crate::shard::id_entries::{
+    self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryPurpose,
+};
 use crate::shard::new_ids::{self, OwnedId};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
@@ -37,12 +39,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Time limit for claiming the ids of one command.
-const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
+const ID_CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for removing unused records. It delays the response, and a record that remains is harmless.
-const RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
+const ID_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The work that a command's new ids require before it is logged.
-struct IdPlan {
+struct IdClaimPlan {
     /// The ids that the shard does not have yet.
     unused: Vec<OwnedId>,
     /// Those of them that need a forwarding record.
@@ -53,7 +55,7 @@ struct IdPlan {
     served_slots: u32,
 }
 
-impl IdPlan {
+impl IdClaimPlan {
     fn new(books: &ShardLedger, directory: &Directory, mut unused: Vec<OwnedId>) -> Self {
         let book = books.shard().book();
         unused.retain(|object| !object.kind.exists_in(book, object.id));
@@ -70,14 +72,14 @@ impl IdPlan {
     }
 }
 
-impl Router {
+impl ShardRouter {
     /// Claims a command's new ids, and appends it to the log of a shard that this node leads.
     pub(super) async fn submit_claiming_ids(
         &self,
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        let created = new_ids::created_by(command.kind, &command.body);
+        let created = new_ids::ids_created_by_command(command.kind, &command.body);
         if created.is_empty() {
             return proposer.submit(command).await;
         }
@@ -96,14 +98,15 @@ impl Router {
         if !initial.is_leader {
             return Err(ServeError::NotLeader(initial.leader));
         }
-        let unrecorded = (!directory.forwards_ids()).then(|| proposer.announced().unrecorded_command());
+        let unrecorded = (!directory.forwards_ids()).then(|| proposer.announced_ids().unrecorded_command());
         // A new leader may not have applied an upgrade or a split yet.
         if initial.applied.is_none_or(|applied| applied.term < initial.term) {
             group.read_index().await?;
         }
-        let plan = group.read_local(move |machine| IdPlan::new(machine.books(), &directory, created)).await?;
+        let plan =
+            group.read_local(move |machine| IdClaimPlan::new(machine.books(), &directory, created)).await?;
         let announcement =
-            proposer.announced().announce(&plan.unused, unrecorded.filter(|_| !plan.writes_records));
+            proposer.announced_ids().announce(&plan.unused, unrecorded.filter(|_| !plan.writes_records));
         let mut claims = Vec::new();
         if plan.queries_all_shards || !plan.foreign.is_empty() {
             claims = self.reserve_ids(group.id(), &plan).await.map_err(name_other_shard)?;
@@ -127,41 +130,45 @@ impl Router {
     }
 
     /// Makes sure that no other shard has or will create the ids. Returns the records that were written.
-    async fn reserve_ids(&self, local: GroupId, plan: &IdPlan) -> Result<Vec<IdEntry<Presence>>, ServeError> {
+    async fn reserve_ids(
+        &self,
+        local: GroupId,
+        plan: &IdClaimPlan,
+    ) -> Result<Vec<IdEntry<IdPresence>>, ServeError> {
         if plan.queries_all_shards {
             self.wait_until_free(local, &plan.unused).await?;
         }
-        let deadline = Instant::now() + CLAIM_TIMEOUT;
+        let deadline = Instant::now() + ID_CLAIM_TIMEOUT;
         let wanted: BTreeMap<_, _> =
             plan.foreign.iter().map(|object| ((object.kind, object.id), *object)).collect();
         let wanted_for =
-            |result: &IdEntry<Presence>| wanted.get(&(result.object.kind, result.object.id)).copied();
+            |result: &IdEntry<IdPresence>| wanted.get(&(result.object.kind, result.object.id)).copied();
         // A record names one slot, so the gateway never sends one new id for two slots in the same command.
         let has_two_slots =
             |object: &OwnedId| !wanted[&(object.kind, object.id)].owner.shares_slot(object.owner);
         if plan.foreign.iter().any(has_two_slots) {
             return Err(ServeError::Busy);
         }
-        let is_claimed = |result: &IdEntry<Presence>| {
-            result.code == Presence::Forwarded
+        let is_claimed = |result: &IdEntry<IdPresence>| {
+            result.code == IdPresence::Forwarded
                 && wanted_for(result).is_some_and(|object| object.owner.shares_slot(result.object.owner))
         };
         let claims: Vec<_> =
-            wanted.values().map(|object| IdEntry::new(*object, RecordChange::Claim)).collect();
+            wanted.values().map(|object| IdEntry::new(*object, ForwardingRecordChange::Claim)).collect();
         let results = self.change_records(claims, deadline).await?;
         let (mut claimed, contested): (Vec<_>, Vec<_>) = results.into_iter().partition(is_claimed);
         if contested.is_empty() {
             return Ok(claimed);
         }
-        if contested.iter().any(|result| result.code != Presence::Forwarded) {
+        if contested.iter().any(|result| result.code != IdPresence::Forwarded) {
             return Err(ServeError::Busy);
         }
         self.require_orphaned(&contested, deadline).await?;
-        let replace = |record: &IdEntry<Presence>| {
+        let replace = |record: &IdEntry<IdPresence>| {
             Some(IdEntry {
                 object: wanted_for(record)?,
                 generation: record.generation,
-                code: RecordChange::Claim,
+                code: ForwardingRecordChange::Claim,
             })
         };
         let replacements: Vec<_> = contested.iter().filter_map(replace).collect();
@@ -173,14 +180,14 @@ impl Router {
     /// objects of these records.
     async fn require_orphaned(
         &self,
-        records: &[IdEntry<Presence>],
+        records: &[IdEntry<IdPresence>],
         deadline: Instant,
     ) -> Result<(), ServeError> {
         let directory = self.directory();
-        let mut by_shard: BTreeMap<GroupId, Vec<IdEntry<Purpose>>> = BTreeMap::new();
+        let mut by_shard: BTreeMap<GroupId, Vec<IdEntry<IdQueryPurpose>>> = BTreeMap::new();
         for record in records {
             let probes = by_shard.entry(directory.shard_of_owner(record.object.owner)).or_default();
-            probes.push(record.with_code(Purpose::Probe));
+            probes.push(record.with_code(IdQueryPurpose::Probe));
         }
         let mut queries = Vec::with_capacity(by_shard.len());
         for (group, probes) in &by_shard {
@@ -188,7 +195,7 @@ impl Router {
         }
         let listings = try_join_all(queries).await?;
         let is_unused =
-            |entry: &IdEntry<Presence>| matches!(entry.code, Presence::Absent | Presence::Forwarded);
+            |entry: &IdEntry<IdPresence>| matches!(entry.code, IdPresence::Absent | IdPresence::Forwarded);
         let are_orphaned = by_shard.keys().zip(&listings).all(|(group, listing)| {
             directory.agrees_with(*group, listing) && listing.entries.iter().all(is_unused)
         });
@@ -199,16 +206,17 @@ impl Router {
     async fn release_unused(
         &self,
         proposer: &Proposer,
-        mut claims: Vec<IdEntry<Presence>>,
+        mut claims: Vec<IdEntry<IdPresence>>,
     ) -> Result<(), ServeError> {
         let unused = proposer.group().read_local(move |machine| {
             claims.retain(|claim| !claim.object.kind.exists_in(machine.shard().book(), claim.object.id));
             claims
         });
         let unused = unused.await?;
-        let deadline = Instant::now() + RELEASE_TIMEOUT;
+        let deadline = Instant::now() + ID_RELEASE_TIMEOUT;
         self.require_orphaned(&unused, deadline).await?;
-        let releases: Vec<_> = unused.iter().map(|claim| claim.with_code(RecordChange::Release)).collect();
+        let releases: Vec<_> =
+            unused.iter().map(|claim| claim.with_code(ForwardingRecordChange::Release)).collect();
         self.change_records(releases, deadline).await.map(drop)
     }
 }

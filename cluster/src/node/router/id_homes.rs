@@ -1,13 +1,15 @@
 //! Requests to the home shards of ids and to the shards of their owners.
 
-use super::Router;
+use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
-use crate::shard::id_entries::{self, CHANGE_RECORDS, IdEntry, IdListing, Presence, RecordChange};
-use crate::shard::new_ids::{Owner, home_slot};
+use crate::shard::id_entries::{
+    self, CHANGE_FORWARDING_RECORDS, ForwardingRecordChange, IdEntry, IdListing, IdPresence,
+};
+use crate::shard::new_ids::{OwningCustomer, home_slot};
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -23,7 +25,7 @@ impl Directory {
     }
 
     /// Returns the shard that serves an owner's objects. The cluster must be initialised.
-    pub(crate) fn shard_of_owner(&self, owner: Owner) -> GroupId {
+    pub(crate) fn shard_of_owner(&self, owner: OwningCustomer) -> GroupId {
         owner.slot().and_then(|slot| self.shard_of(slot)).unwrap_or(GroupId(1))
     }
 
@@ -43,16 +45,16 @@ fn malformed_response() -> ServeError {
     ServeError::Unavailable("malformed response from a shard".to_owned())
 }
 
-impl Router {
+impl ShardRouter {
     /// Applies changes on their home shards, with one command for each shard. Returns the resulting presence
     /// of each id, in any order.
     pub(super) async fn change_records(
         &self,
-        changes: Vec<IdEntry<RecordChange>>,
+        changes: Vec<IdEntry<ForwardingRecordChange>>,
         deadline: Instant,
-    ) -> Result<Vec<IdEntry<Presence>>, ServeError> {
+    ) -> Result<Vec<IdEntry<IdPresence>>, ServeError> {
         let directory = self.directory();
-        let mut by_home: BTreeMap<GroupId, Vec<IdEntry<RecordChange>>> = BTreeMap::new();
+        let mut by_home: BTreeMap<GroupId, Vec<IdEntry<ForwardingRecordChange>>> = BTreeMap::new();
         for change in changes {
             by_home.entry(directory.home_shard_of(change.object.id)).or_default().push(change);
         }
@@ -60,14 +62,14 @@ impl Router {
         for (home, changes) in by_home {
             commands.push(self.submit_as_cluster(
                 home,
-                CHANGE_RECORDS,
+                CHANGE_FORWARDING_RECORDS,
                 id_entries::encode(&changes),
                 deadline,
             ));
         }
         let mut results = Vec::new();
         for response in try_join_all(commands).await? {
-            results.extend(id_entries::decode::<Presence>(&response).ok_or_else(malformed_response)?);
+            results.extend(id_entries::decode::<IdPresence>(&response).ok_or_else(malformed_response)?);
         }
         Ok(results)
     }

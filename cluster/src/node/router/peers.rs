@@ -1,7 +1,7 @@
 //! Requests and responses between this node and its peers. Each carries the latest log time known to its
 //! sender.
 
-use super::Router;
+use super::ShardRouter;
 use super::read_authorisation::{AuthorisedRead, is_read};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -24,10 +24,10 @@ use std::time::Duration;
 /// cannot.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Router {
+impl ShardRouter {
     /// Returns whether all nodes support log times.
     pub(crate) fn uses_log_time(&self) -> bool {
-        self.directory.borrow().behaviour >= log_time::SINCE
+        self.directory.borrow().behaviour >= log_time::LOG_TIME_BEHAVIOUR_MIN
     }
 
     /// Returns the last connection error for a peer.
@@ -114,7 +114,7 @@ impl Router {
         address: &str,
     ) -> Result<Option<NodeReport>, ServeError> {
         if node == self.node {
-            return Ok(self.recent().report().await);
+            return Ok(self.recent_activity().report().await);
         }
         let link = self.links.link(node, address, StreamKind::Forward);
         let result =
@@ -151,7 +151,7 @@ fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
     matches!(peer_request, PeerRequest::Submit(step) if is_from_another_shard(step.kind))
 }
 
-impl ForwardHandler for Router {
+impl ForwardHandler for ShardRouter {
     /// Serves a peer's request locally and never forwards it, so that requests cannot loop.
     fn serve(
         &self,

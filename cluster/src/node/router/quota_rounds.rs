@@ -1,14 +1,16 @@
 //! Divides a loan product's limits among the shards, on the leader of a shard whose quota is too small for a
 //! command. `shard/lending_quotas.rs` describes the protocol.
 
-use super::Router;
+use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::PeerRequest;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::lending_quotas::{self, NEEDS_QUOTA, QuotaCommand, QuotaDemand, QuotaResponse};
+use crate::shard::lending_quotas::{
+    self, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
+};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_raft::GroupId;
@@ -18,18 +20,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The timeout for one round.
-const ROUND_TIMEOUT: Duration = Duration::from_secs(3);
+const QUOTA_ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of rounds after which the client is asked to retry.
-const ROUNDS_MAX: u32 = 6;
+const QUOTA_ROUNDS_MAX: u32 = 6;
 /// The unit of the delay after a round that another node's round has superseded.
-const BACKOFF: Duration = Duration::from_millis(3);
+const QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
 
 /// Returns the demands if a response asks for larger quotas.
 fn unmet_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {
-    serde_json::from_slice(response.strip_prefix(&[NEEDS_QUOTA])?).ok()
+    serde_json::from_slice(response.strip_prefix(&[NEEDS_QUOTA_RESPONSE_TAG])?).ok()
 }
 
-impl Router {
+impl ShardRouter {
     /// Appends a command to the log of a shard that this node leads.
     pub(super) async fn submit_locally(
         &self,
@@ -60,7 +62,7 @@ impl Router {
             demands.clear();
             self.quota_rounds.lock().await
         };
-        for attempt in 0..ROUNDS_MAX {
+        for attempt in 0..QUOTA_ROUNDS_MAX {
             for demand in &demands {
                 Arc::new(Caller::cluster()).scope(self.run_round(group, demand)).await?;
             }
@@ -68,14 +70,14 @@ impl Router {
             let Some(unmet) = unmet_demands(&response) else { return Ok(response) };
             demands = unmet;
             // Competing shards wait for different times.
-            tokio::time::sleep(BACKOFF * ((1 + (group.0 + attempt) % 8) << attempt)).await;
+            tokio::time::sleep(QUOTA_ROUND_BACKOFF * ((1 + (group.0 + attempt) % 8) << attempt)).await;
         }
         Err(ServeError::Busy)
     }
 
     /// Runs one round. It has no effect on this shard's quota if another round supersedes it.
     async fn run_round(&self, local: GroupId, demand: &QuotaDemand) -> Result<(), ServeError> {
-        let (directory, deadline) = (self.directory(), Instant::now() + ROUND_TIMEOUT);
+        let (directory, deadline) = (self.directory(), Instant::now() + QUOTA_ROUND_TIMEOUT);
         // Reading first also keeps the quotas of healthy shards intact while another shard is down.
         let read = QuotaCommand { product: demand.product, ballot: 0, grant: None };
         let seen = self.send_to_all(&directory, read, deadline).await?;
@@ -85,7 +87,7 @@ impl Router {
             return Ok(());
         }
         let usages: Vec<_> = frozen.iter().map(|response| response.usage).collect();
-        let (own, other) = lending_quotas::divide(demand, &usages);
+        let (own, other) = lending_quotas::divide_remaining_limits(demand, &usages);
         let grants = directory.shards.iter().map(|shard| {
             let grant = Some(if shard.group == local.0 { own } else { other });
             self.send_quota_command(GroupId(shard.group), QuotaCommand { ballot, grant, ..read }, deadline)
@@ -118,7 +120,7 @@ impl Router {
         deadline: Instant,
     ) -> Result<QuotaResponse, ServeError> {
         let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
-        let request = PeerRequest::Submit(PackedCommand { kind: lending_quotas::KIND, body });
+        let request = PeerRequest::Submit(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
         let response = self.request(group, &request, deadline).await.map_err(|error| {
             if error.is_unavailable() {
                 ServeError::Unavailable(format!("cannot check the limits of the loan product: {error}"))

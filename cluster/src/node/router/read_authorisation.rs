@@ -7,18 +7,18 @@
 //!
 //! **Limit.** A replica that serves a stale read uses the grants that it has applied.
 
-use super::Router;
+use super::ShardRouter;
 use crate::error::ServeError;
 use crate::node::access::forbidden;
 use crate::peer_request::{CallerContext, PeerRequest};
 use crate::shard::caller::Caller;
-use fen_access::{Mode, Operation, Permission, Principal, ShardGrants};
+use fen_access::{EnforcementMode, Operation, Permission, Principal, ShardGrants};
 use fen_book::Behaviour;
 use fen_raft::GroupId;
 use std::sync::Arc;
 
 /// Separates the principal from the operation in a [`CallerContext`]. Neither contains a space.
-const SEPARATOR: &str = " reads ";
+const PRINCIPAL_OPERATION_SEPARATOR: &str = " reads ";
 
 /// A client's read, as its gateway authorised it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -42,14 +42,15 @@ pub(super) fn is_read(request: &PeerRequest) -> bool {
 impl AuthorisedRead {
     /// Attaches the reader to a request for a peer.
     pub(super) fn wrap(&self, request: &PeerRequest) -> PeerRequest {
-        let caller = Arc::from(format!("{}{SEPARATOR}{}", self.principal, self.operation.name()));
+        let caller =
+            Arc::from(format!("{}{PRINCIPAL_OPERATION_SEPARATOR}{}", self.principal, self.operation.name()));
         let context = CallerContext { caller, grants_version: self.grants_version };
         PeerRequest::OnBehalfOf(context, Box::new(request.clone()))
     }
 
     /// Parses the reader that a peer has attached.
     pub(super) fn parse(context: &CallerContext) -> Option<Self> {
-        let (principal, operation) = context.caller.split_once(SEPARATOR)?;
+        let (principal, operation) = context.caller.split_once(PRINCIPAL_OPERATION_SEPARATOR)?;
         Some(Self {
             principal: principal.parse().ok()?,
             operation: Operation::from_name(operation)?,
@@ -62,7 +63,7 @@ impl AuthorisedRead {
             return Ok(());
         }
         let permissions =
-            grants.holders().check_role(Some(&self.principal), self.operation).map_err(forbidden)?;
+            grants.permission_table().check_role(Some(&self.principal), self.operation).map_err(forbidden)?;
         if permissions.is_unrestricted(self.operation.permission()) {
             return Ok(());
         }
@@ -70,7 +71,7 @@ impl AuthorisedRead {
     }
 }
 
-impl Router {
+impl ShardRouter {
     /// Returns the client's read that a request of the current task is part of, if shards must check it.
     pub(super) fn authorised_read(&self, request: &PeerRequest) -> Option<AuthorisedRead> {
         if !is_read(request) {
@@ -79,7 +80,7 @@ impl Router {
         let caller = Caller::current().filter(|caller| !caller.is_approved)?;
         let operation = caller.details().operation?;
         let directory = self.directory();
-        let is_checked = directory.access.mode() == Mode::Closed
+        let is_checked = directory.access.mode() == EnforcementMode::Closed
             && Behaviour::new(directory.behaviour).authorises_reads_on_shards()
             && matches!(
                 operation.permission(),

@@ -1,7 +1,7 @@
 //! Reads that any replica can serve: stale reads with a bound on their age, and linearizable reads for which a
 //! follower first catches up with the leader.
 
-use super::{RETRY_DELAY, Router};
+use super::{NO_LEADER_RETRY_DELAY, ShardRouter};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// A replica that synchronised with the leader within this time serves stale reads immediately.
-const SYNC_TTL: Duration = Duration::from_secs(1);
+const STALE_READ_SYNC_TTL: Duration = Duration::from_secs(1);
 /// Timeout for a replica to synchronise with the leader.
 const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -32,7 +32,7 @@ async fn catch_up<M: StateMachine>(
     Ok(())
 }
 
-impl Router {
+impl ShardRouter {
     /// Performs a linearizable read of the cluster directory.
     pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
         let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
@@ -83,11 +83,11 @@ impl Router {
                 Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
             };
             if matches!(error, ServeError::Busy | ServeError::Rejected(_) | ServeError::Forbidden(_))
-                || Instant::now() + RETRY_DELAY >= deadline
+                || Instant::now() + NO_LEADER_RETRY_DELAY >= deadline
             {
                 return Err(error.in_shard(group));
             }
-            tokio::time::sleep(RETRY_DELAY).await;
+            tokio::time::sleep(NO_LEADER_RETRY_DELAY).await;
         }
     }
 
@@ -100,7 +100,7 @@ impl Router {
         request: &ShardQuery,
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
-        if let Some(replica) = self.follower(group) {
+        if let Some(replica) = self.pick_follower(group) {
             let timeout = deadline.saturating_duration_since(Instant::now()) / 2;
             let request = PeerRequest::FollowerRead(request.clone());
             let pending = self.request_node_within(replica, group, &request, timeout);
@@ -112,7 +112,7 @@ impl Router {
     }
 
     /// Picks a follower of a shard: this node, or else the one with the least lag.
-    fn follower(&self, group: GroupId) -> Option<NodeId> {
+    fn pick_follower(&self, group: GroupId) -> Option<NodeId> {
         let status = self.proposer(group)?.group().status();
         if !status.is_leader {
             return status.leader.map(|_leader| self.node);
@@ -150,7 +150,7 @@ impl Router {
         proposer: &Proposer,
     ) -> Result<(Instant, Duration), ServeError> {
         let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
-        if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < SYNC_TTL) {
+        if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < STALE_READ_SYNC_TTL) {
             return Ok((synced_at, Duration::ZERO));
         }
         let started = Instant::now();

@@ -1,6 +1,6 @@
 //! Write admission with two sites: neither a standby site nor a fenced site accepts writes.
 
-use super::Router;
+use super::ShardRouter;
 use crate::directory::SiteFence;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -13,7 +13,7 @@ use fen_raft::GroupId;
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-impl Router {
+impl ShardRouter {
     /// Returns this node's view of the other site.
     pub(crate) fn sites(&self) -> &SiteState {
         &self.sites

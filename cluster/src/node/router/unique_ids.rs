@@ -13,7 +13,7 @@
 //! **Limit.** Only the shards in this node's copy of the cluster directory are queried. A shard that the node
 //! does not know yet holds only its parent's ids during that short time.
 
-use super::Router;
+use super::ShardRouter;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::new_ids::{IdKind, IdState, OwnedId};
@@ -25,18 +25,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// Time limit for the other shards to respond and to resolve their own announcements.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const ID_UNIQUENESS_CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The delay between two rounds of queries.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
 
-impl Router {
+impl ShardRouter {
     /// Succeeds once all other shards report that the ids are free.
     pub(super) async fn wait_until_free(
         &self,
         local_group: GroupId,
         ids: &[OwnedId],
     ) -> Result<(), ServeError> {
-        let (queries, deadline) = (id_queries(ids), Instant::now() + TIMEOUT);
+        let (queries, deadline) = (id_queries(ids), Instant::now() + ID_UNIQUENESS_CHECK_TIMEOUT);
         loop {
             let directory = self.directory();
             let others = directory.shards.iter().filter(|shard| shard.group != local_group.0);

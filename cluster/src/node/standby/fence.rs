@@ -9,7 +9,7 @@
 use super::state::{SiteState, cluster_dir};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::node::log_archive;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use fen_raft::Executor;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError};
@@ -23,17 +23,17 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The interval between two checks.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
+const FENCE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a starting node waits for an unresponsive archive.
 const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for recording the fence in the cluster directory.
-const TIMEOUT: Duration = Duration::from_secs(3);
+const FENCE_RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 /// This long after the cluster directory records the fence, all requests that were in flight have completed
 /// on every node.
-const SETTLED_AFTER: Duration = Duration::from_secs(2);
+const FENCE_SETTLE_DELAY: Duration = Duration::from_secs(2);
 
-const FENCE: &str = "fence";
-const STOPPED: &str = "stopped";
+const FENCE_FILE_NAME: &str = "fence";
+const STOPPED_FILE_NAME: &str = "stopped";
 
 pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveError> {
     let Some(bytes) = log_archive::read_file(disk, path)? else { return Ok(None) };
@@ -59,13 +59,13 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
 
 /// Writes a fence to a cluster's archive and returns it. The write is conditional: if another site has already fenced the
 /// cluster, returns that site's fence.
-pub(super) fn put(
+pub(super) fn write_site_fence(
     disk: &dyn Disk,
     cluster: u128,
     fence: &SiteFence,
     writer: u64,
 ) -> Result<SiteFence, ArchiveError> {
-    let path = cluster_dir(cluster).join(FENCE);
+    let path = cluster_dir(cluster).join(FENCE_FILE_NAME);
     let created = fen_objects::create_exclusive(disk, &path, &encode(fence));
     if created.is_ok() {
         return Ok(fence.clone());
@@ -85,13 +85,13 @@ pub(super) fn put(
 
 /// Returns the log time of a fenced cluster's last change, if it has recorded one.
 pub(super) fn stopped_at(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
-    read(disk, &cluster_dir(cluster).join(STOPPED))
+    read(disk, &cluster_dir(cluster).join(STOPPED_FILE_NAME))
 }
 
 /// Polls the archive for a fence; see the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct FenceWatch {
-    router: Router,
+    router: ShardRouter,
     executor: Executor,
     /// This site's own archive, if it has one.
     archive: Option<Arc<dyn Disk>>,
@@ -100,7 +100,7 @@ pub(crate) struct FenceWatch {
 
 impl FenceWatch {
     pub(crate) fn new(
-        router: Router,
+        router: ShardRouter,
         executor: Executor,
         (cluster, archive): (u128, Option<Arc<dyn Disk>>),
     ) -> Self {
@@ -123,7 +123,7 @@ impl FenceWatch {
 
     async fn check(&self) {
         let Some(disk) = self.archive.clone().filter(|_| self.state().fence().is_none()) else { return };
-        let path = cluster_dir(self.cluster).join(FENCE);
+        let path = cluster_dir(self.cluster).join(FENCE_FILE_NAME);
         // An unavailable archive is reported by its writer.
         if let Ok(Ok(Some(fence))) =
             self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await
@@ -146,24 +146,26 @@ impl FenceWatch {
                 self.state().fence().filter(|_| directory.is_initialised() && directory.fence.is_none())
             {
                 let change = DirectoryChange::Site(Box::new(SiteChange::Fence(fence)));
-                if let Err(error) = self.router.change(&change, Instant::now() + TIMEOUT).await {
+                if let Err(error) =
+                    self.router.submit_directory_change(&change, Instant::now() + FENCE_RECORD_TIMEOUT).await
+                {
                     tracing::warn!(fault = %error, "failed to record the fence in the cluster directory");
                 }
             }
             if directory.fence.is_some() {
                 let since = *fenced_since.get_or_insert_with(Instant::now);
-                if self.state().stopped_at() == 0 && since.elapsed() > SETTLED_AFTER {
+                if self.state().stopped_at() == 0 && since.elapsed() > FENCE_SETTLE_DELAY {
                     self.record_stop_time().await;
                 }
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(FENCE_POLL_INTERVAL).await;
         }
     }
 
     /// Records the log time of this site's last change, only once even if the leader changes.
     async fn record_stop_time(&self) {
         if !self.state().is_fence_confirmed() {
-            if !self.router.all_shards_reject_writes(Instant::now() + TIMEOUT).await {
+            if !self.router.all_shards_reject_writes(Instant::now() + FENCE_RECORD_TIMEOUT).await {
                 return;
             }
             self.state().is_fence_confirmed.store(true, Ordering::Relaxed);
@@ -175,7 +177,7 @@ impl FenceWatch {
         let recorded = self.executor.run_blocking(move || {
             let existing = stopped_at(&*disk, cluster)?;
             if existing.is_none() && leads {
-                write(&*disk, &cluster_dir(cluster).join(STOPPED), &now, writer)?;
+                write(&*disk, &cluster_dir(cluster).join(STOPPED_FILE_NAME), &now, writer)?;
                 return Ok::<_, ArchiveError>(Some(now));
             }
             Ok(existing)

@@ -11,19 +11,19 @@
 mod shard_copy;
 
 use super::fence;
-use super::position::Progress;
+use super::position::StandbyProgressReport;
 use super::progress;
-use super::promotion::{Evidence, PromotionDecision};
-use super::source_log::SourceLog;
-use super::splits::SplitOutlook;
+use super::promotion::{PrimaryStateEvidence, PromotionDecision};
+use super::source_log::ArchivedLogReader;
+use super::splits::SplitConstraints;
 use super::state::SiteState;
 use crate::directory::{
-    Directory, DirectoryChange, FollowedEntry, IDLE, SiteChange, SiteFence, SplitCopy, Standby,
+    Directory, DirectoryChange, FollowedEntry, IDLE_ENTRY_TAG, SiteChange, SiteFence, SplitCopy, Standby,
 };
-use crate::entry_batch::followed;
+use crate::entry_batch::to_standby_entry;
 use crate::error::ServeError;
 use crate::node::log_archive;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::propose::FollowedEntries;
 use data_encoding::HEXLOWER;
@@ -38,7 +38,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 /// The interval between two rounds.
-const ROUND_INTERVAL: Duration = Duration::from_millis(300);
+const REPLICATION_ROUND_INTERVAL: Duration = Duration::from_millis(300);
 /// The delay after a failed round.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Timeout for a shard to apply its part of a round.
@@ -48,20 +48,20 @@ const ROUND_SPAN_NS_MAX: u64 = 60_000_000_000;
 /// The approximate size of the chunks in which entries are sent to a shard's leader.
 const CHUNK_BYTES: usize = 512 << 10;
 /// Maximum size of the directory changes in one entry of the directory's log.
-const CHANGES_BYTES: usize = 256 << 10;
+const DIRECTORY_CHANGES_BYTES_MAX: usize = 256 << 10;
 /// How long a missing file is assumed to be in transit.
-const GAP_TIMEOUT: Duration = Duration::from_secs(30);
+const MISSING_ARCHIVE_FILE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time between two progress reports to the primary.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// All replicated logs, by group.
-type SourceLogs = BTreeMap<u32, SourceLog>;
+type SourceLogs = BTreeMap<u32, ArchivedLogReader>;
 
 /// The replication task of a standby site. See the module documentation.
-pub(crate) struct Follower {
-    router: Router,
+pub(crate) struct StandbyReplicator {
+    router: ShardRouter,
     executor: Executor,
-    /// See [`crate::Environment::followed_archive`].
+    /// See [`crate::NodeEnvironment::followed_archive`].
     archive: Option<Arc<dyn Disk>>,
     /// If empty, the read positions are reloaded.
     logs: SourceLogs,
@@ -89,13 +89,13 @@ pub(crate) struct Follower {
 }
 
 /// The entries of all groups up to one point in time.
-struct Round {
+struct ReplicationRound {
     until: u64,
     parts: BTreeMap<u32, Vec<CommittedEntry>>,
 }
 
-impl Follower {
-    pub(crate) fn new(router: Router, executor: Executor, archive: Option<Arc<dyn Disk>>) -> Self {
+impl StandbyReplicator {
+    pub(crate) fn new(router: ShardRouter, executor: Executor, archive: Option<Arc<dyn Disk>>) -> Self {
         Self {
             router,
             executor,
@@ -139,7 +139,7 @@ impl Follower {
                     tracing::error!(fault = %error, "replication from the other site failed");
                 }
             }
-            let delay = if error.is_empty() { ROUND_INTERVAL } else { RETRY_DELAY };
+            let delay = if error.is_empty() { REPLICATION_ROUND_INTERVAL } else { RETRY_DELAY };
             self.state().set_error(error);
             let is_accepted = directory.standby.as_ref().is_some_and(|standby| standby.accepts_data_loss);
             let data_loss = self.obstacle.as_ref().or(self.promotion_blocked.as_ref());
@@ -180,7 +180,10 @@ impl Follower {
         }
         if !self.logs.keys().eq(standby.places.keys()) {
             let log = |(group, position): (&u32, &u64)| {
-                (*group, SourceLog::after(LogOwner { cluster, group: *group }, *position, standby.reached))
+                (
+                    *group,
+                    ArchivedLogReader::after(LogOwner { cluster, group: *group }, *position, standby.reached),
+                )
             };
             self.logs = standby.places.iter().map(log).collect();
         }
@@ -220,8 +223,12 @@ impl Follower {
         entered: bool,
     ) -> Result<(), String> {
         let stopped_at = self.stopped_at(&disk, cluster).await;
-        let interval = self.run_blocking(move || log_archive::interval(&*disk, cluster)).await.ok().flatten();
-        let evidence = Evidence {
+        let interval = self
+            .run_blocking(move || log_archive::read_archive_interval(&*disk, cluster))
+            .await
+            .ok()
+            .flatten();
+        let evidence = PrimaryStateEvidence {
             reached: standby.reached,
             newest: self.newest.0,
             stopped_at,
@@ -268,7 +275,7 @@ impl Follower {
             return;
         }
         self.reported_at = Instant::now();
-        let progress = Progress {
+        let progress = StandbyProgressReport {
             site: standby.site.clone(),
             written_at: self.router.clocks().system_time(),
             reached: standby.reached,
@@ -305,7 +312,7 @@ impl Follower {
         }
         let new_fence = SiteFence { site: standby.site.clone(), term };
         let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
-        match self.run_blocking(move || fence::put(&*disk, cluster, &fence, writer)).await {
+        match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
             Ok(existing) if existing.site != new_fence.site => {
                 return Err(format!(
                     "site {} has already taken over: this site remains a standby",
@@ -346,7 +353,7 @@ impl Follower {
         disk: &Arc<dyn Disk>,
         standby: &Standby,
         directory: &Arc<Directory>,
-    ) -> Result<Option<Round>, String> {
+    ) -> Result<Option<ReplicationRound>, String> {
         let (mut logs, disk, directory) = (std::mem::take(&mut self.logs), disk.clone(), directory.clone());
         let (reached, abandoned) = (standby.reached, self.abandoned_split);
         (self.next_copy, self.awaited_split) = (None, None);
@@ -354,8 +361,8 @@ impl Follower {
             for log in logs.values_mut() {
                 log.read_new(&*disk)?;
             }
-            let splits = SplitOutlook::of(&directory, &logs, abandoned);
-            let complete = |(group, log): (&u32, &SourceLog)| {
+            let splits = SplitConstraints::of(&directory, &logs, abandoned);
+            let complete = |(group, log): (&u32, &ArchivedLogReader)| {
                 log.complete_until().max(splits.idle_until.get(group).map_or(0, |time| time + 1))
             };
             let complete_until = logs.iter().map(complete).min().unwrap_or(0);
@@ -375,7 +382,7 @@ impl Follower {
         let (logs, (until, complete_until), parts, splits, has_any) = read?;
         (self.logs, self.next_copy) = (logs, splits.copy);
         self.awaited_split = splits.awaited.map(|group| (group, complete_until));
-        let newest = self.logs.values().map(SourceLog::newest).max().unwrap_or(0);
+        let newest = self.logs.values().map(ArchivedLogReader::newest_log_time).max().unwrap_or(0);
         if newest > self.newest.0 {
             self.newest = (newest, Instant::now());
         }
@@ -391,14 +398,16 @@ impl Follower {
         }
         let split = splits.obstacle.map(|reason| (reason, splits.limit.is_some_and(|limit| until >= limit)));
         self.check_obstacles(split, parts.is_empty())?;
-        Ok((!parts.is_empty()).then_some(Round { until, parts }))
+        Ok((!parts.is_empty()).then_some(ReplicationRound { until, parts }))
     }
 
     /// Records why the archive cannot be applied to its end, and returns an error if that has stopped the standby.
     /// `split` describes a split that cannot be followed, and whether the standby has reached it.
     fn check_obstacles(&mut self, split: Option<(String, bool)>, is_stopped: bool) -> Result<(), String> {
-        let blocked =
-            self.logs.iter().find_map(|(group, log)| Some(format!("{}: {}", name(*group), log.blocked()?)));
+        let blocked = self
+            .logs
+            .iter()
+            .find_map(|(group, log)| Some(format!("{}: {}", name(*group), log.blocked_reason()?)));
         let gap = self.logs.iter().find_map(|(group, log)| {
             Some(format!(
                 "entry {} of {} is missing in the archive, and later ones are there",
@@ -411,8 +420,8 @@ impl Follower {
         if let Some(error) = reached_split.or(blocked).filter(|_| is_stopped) {
             return Err(error);
         }
-        let is_stalled = is_stopped && self.advanced_at.elapsed() > GAP_TIMEOUT;
-        let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing()?)));
+        let is_stalled = is_stopped && self.advanced_at.elapsed() > MISSING_ARCHIVE_FILE_TIMEOUT;
+        let missing = self.logs.iter().find_map(|(group, log)| Some((*group, log.missing_entry_index()?)));
         if let Some((group, entry)) = missing.filter(|_| is_stalled) {
             return Err(format!(
                 "entry {entry} of {} is missing from the archive, but later entries are present. \
@@ -430,11 +439,11 @@ impl Follower {
     }
 
     /// Applies a round: each shard's part first, then the cluster directory's.
-    async fn apply_round(&self, round: &Round, standby: &Standby) -> Result<(), String> {
+    async fn apply_round(&self, round: &ReplicationRound, standby: &Standby) -> Result<(), String> {
         let shards = standby.places.keys().copied().filter(|group| *group != 0);
         let appends = shards.map(async |group| {
             let part = round.parts.get(&group).map_or(&[][..], Vec::as_slice);
-            let expected = self.logs.get(&group).map_or(0, SourceLog::last_released);
+            let expected = self.logs.get(&group).map_or(0, ArchivedLogReader::last_released);
             let mut position = 0;
             for chunk in split_into_chunks(part) {
                 (position, _) = self.append(group, chunk).await?;
@@ -462,12 +471,12 @@ impl Follower {
             let mut bytes = 0;
             let fits = |entry: &&CommittedEntry| {
                 bytes += 2 * entry.body.len();
-                bytes <= CHANGES_BYTES
+                bytes <= DIRECTORY_CHANGES_BYTES_MAX
             };
             let count = rest.iter().take_while(fits).count().max(1).min(rest.len());
             let (batch, remaining) = rest.split_at(count);
             let changes = batch.iter().filter_map(CommittedEntry::entry_batch);
-            let changes = changes.filter(|entry_batch| entry_batch.body.first() != Some(&IDLE));
+            let changes = changes.filter(|entry_batch| entry_batch.body.first() != Some(&IDLE_ENTRY_TAG));
             let entry = |entry_batch: EntryBatch| FollowedEntry {
                 stamp: entry_batch.timestamp,
                 body: HEXLOWER.encode(&entry_batch.body),
@@ -489,7 +498,7 @@ impl Follower {
     async fn change(&self, change: SiteChange) -> Result<(), String> {
         let change = DirectoryChange::Site(Box::new(change));
         let changed: Result<(), ServeError> =
-            self.router.change(&change, Instant::now() + ROUND_TIMEOUT).await;
+            self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
         changed.map_err(|error| format!("directory: {error}"))
     }
 
@@ -532,8 +541,10 @@ fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
     let (mut chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
     for entry in part {
         let entry_batch = entry.entry_batch();
-        let body =
-            followed(entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]), entry.position.index);
+        let body = to_standby_entry(
+            entry_batch.as_ref().map(|entry_batch| &entry_batch.body[..]),
+            entry.position.index,
+        );
         if bytes + body.len() > CHUNK_BYTES && bytes > 0 {
             chunks.push(FollowedEntries::default());
             bytes = 0;

@@ -7,7 +7,7 @@ const AGE_NS_MAX: u64 = 60_000_000_000;
 
 /// One standby's report. Times are in nanoseconds since 1970.
 #[derive(Clone, Serialize, Deserialize, Debug)]
-pub(super) struct Progress {
+pub(super) struct StandbyProgressReport {
     pub(super) site: String,
     pub(super) written_at: u64,
     /// The log time up to which the standby has applied everything.
@@ -18,7 +18,7 @@ pub(super) struct Progress {
     pub(super) data_loss: String,
 }
 
-impl Progress {
+impl StandbyProgressReport {
     pub(super) fn is_recent(&self, now: u64) -> bool {
         now.saturating_sub(self.written_at) < AGE_NS_MAX
     }

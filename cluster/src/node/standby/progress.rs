@@ -4,10 +4,10 @@
 //! both sites share the archive. A copy in one direction carries none.
 
 use super::fence;
-use super::position::Progress;
+use super::position::StandbyProgressReport;
 use super::state::cluster_dir;
 use crate::node::log_archive;
-use crate::node::router::Router;
+use crate::node::router::ShardRouter;
 use data_encoding::HEXLOWER;
 use fen_raft::Executor;
 use fen_store::disk::Disk;
@@ -15,36 +15,39 @@ use fen_store::log_archive::ArchiveError;
 use std::sync::Arc;
 use std::time::Duration;
 
-const STANDBYS: &str = "standbys";
-const PROGRESS: &str = "progress";
+const STANDBYS_DIR: &str = "standbys";
+const PROGRESS_FILE_NAME: &str = "progress";
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes a report, unless the archive has no directory for the cluster, which means that it is not mounted.
 pub(super) fn write(
     disk: &dyn Disk,
     cluster: u128,
-    progress: &Progress,
+    progress: &StandbyProgressReport,
     writer: u64,
 ) -> Result<(), ArchiveError> {
     if log_archive::list(disk, &cluster_dir(cluster))?.is_empty() {
         return Ok(());
     }
-    let directory = cluster_dir(cluster).join(STANDBYS).join(HEXLOWER.encode(progress.site.as_bytes()));
+    let directory = cluster_dir(cluster).join(STANDBYS_DIR).join(HEXLOWER.encode(progress.site.as_bytes()));
     disk.create_dir(&directory)
         .map_err(|source| ArchiveError::Io { file: directory.display().to_string(), source })?;
-    fence::write(disk, &directory.join(PROGRESS), progress, writer)
+    fence::write(disk, &directory.join(PROGRESS_FILE_NAME), progress, writer)
 }
 
 /// All readable reports. An unreadable one confirms nothing, like a missing one.
-fn read_all(disk: &dyn Disk, cluster: u128) -> Vec<Progress> {
-    let directory = cluster_dir(cluster).join(STANDBYS);
+fn read_all(disk: &dyn Disk, cluster: u128) -> Vec<StandbyProgressReport> {
+    let directory = cluster_dir(cluster).join(STANDBYS_DIR);
     let sites = log_archive::list(disk, &directory).unwrap_or_default();
-    sites.iter().filter_map(|site| fence::read(disk, &directory.join(site).join(PROGRESS)).ok()?).collect()
+    sites
+        .iter()
+        .filter_map(|site| fence::read(disk, &directory.join(site).join(PROGRESS_FILE_NAME)).ok()?)
+        .collect()
 }
 
 /// Polls this site's own archive for reports until the node stops.
-pub(super) async fn collect(
-    router: Router,
+pub(super) async fn poll_standby_reports(
+    router: ShardRouter,
     executor: Executor,
     cluster: u128,
     archive: Option<Arc<dyn Disk>>,

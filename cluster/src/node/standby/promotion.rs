@@ -14,13 +14,13 @@ use std::time::Duration;
 /// The default of `every_seconds`, assumed for an archive that does not publish it.
 const ARCHIVE_INTERVAL_DEFAULT: Duration = Duration::from_secs(10);
 /// A running primary writes to its archive, and confirms a fence, within its archive interval plus this.
-const SILENCE_MARGIN: Duration = Duration::from_secs(5);
+const PRIMARY_SILENCE_MARGIN: Duration = Duration::from_secs(5);
 /// How much longer the standby waits for a confirmation, or for the entries before it.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The standby's evidence of the primary's state. Log times are in nanoseconds since 1970.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Evidence<'a> {
+pub(super) struct PrimaryStateEvidence<'a> {
     /// The log time up to which the standby has applied everything.
     pub(super) reached: u64,
     /// The latest log time that the archive shows for any group.
@@ -48,11 +48,13 @@ pub(super) enum PromotionDecision {
     Blocked(String),
 }
 
-impl Evidence<'_> {
+impl PrimaryStateEvidence<'_> {
     pub(super) fn decide(&self, accepts_data_loss: bool) -> PromotionDecision {
         match self.decide_without_loss() {
             // Files that are in transit get time to arrive, and the primary gets time to confirm.
-            PromotionDecision::Blocked(_) if accepts_data_loss && self.since_fence > self.silence() => {
+            PromotionDecision::Blocked(_)
+                if accepts_data_loss && self.since_fence > self.presumed_down_after() =>
+            {
                 PromotionDecision::TakeOver
             }
             PromotionDecision::Blocked(_) if accepts_data_loss => PromotionDecision::Wait,
@@ -64,12 +66,13 @@ impl Evidence<'_> {
 
     /// Whether the standby must make do with what the archive holds now.
     pub(super) fn expects_nothing_more(&self, accepts_data_loss: bool) -> bool {
-        self.since_fence > self.silence() && (accepts_data_loss || self.since_activity > self.silence())
+        self.since_fence > self.presumed_down_after()
+            && (accepts_data_loss || self.since_activity > self.presumed_down_after())
     }
 
     /// After this long without a write to its archive, the primary is presumed down.
-    fn silence(&self) -> Duration {
-        self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(SILENCE_MARGIN)
+    fn presumed_down_after(&self) -> Duration {
+        self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(PRIMARY_SILENCE_MARGIN)
     }
 
     fn decide_without_loss(&self) -> PromotionDecision {
@@ -79,7 +82,8 @@ impl Evidence<'_> {
         if let Some(obstacle) = self.obstacle {
             return PromotionDecision::Blocked(obstacle.to_owned());
         }
-        let (silence, timeout) = (self.silence(), self.silence().saturating_add(CONFIRMATION_TIMEOUT));
+        let (silence, timeout) =
+            (self.presumed_down_after(), self.presumed_down_after().saturating_add(CONFIRMATION_TIMEOUT));
         let lag_behind = |time: u64| Duration::from_nanos(time.saturating_sub(self.reached));
         if let Some(stopped_at) = self.stopped_at {
             if self.since_fence.min(self.since_progress) <= timeout {
@@ -116,23 +120,23 @@ mod tests {
     const SECOND: u64 = 1_000_000_000;
 
     /// A primary that has been silent for so many seconds since the fence was written.
-    fn silent_for(seconds: u64) -> Evidence<'static> {
+    fn silent_for(seconds: u64) -> PrimaryStateEvidence<'static> {
         let elapsed = Duration::from_secs(seconds);
-        Evidence {
+        PrimaryStateEvidence {
             reached: 100 * SECOND,
             newest: 101 * SECOND,
             archive_interval: Some(Duration::from_secs(1)),
             since_fence: elapsed,
             since_activity: elapsed,
             since_progress: elapsed,
-            ..Evidence::default()
+            ..PrimaryStateEvidence::default()
         }
     }
 
     #[test]
     fn a_confirmed_and_applied_stop_needs_no_wait() {
         assert_eq!(
-            Evidence { stopped_at: Some(100 * SECOND), ..silent_for(0) }.decide(false),
+            PrimaryStateEvidence { stopped_at: Some(100 * SECOND), ..silent_for(0) }.decide(false),
             PromotionDecision::TakeOver
         );
     }
@@ -142,7 +146,7 @@ mod tests {
         assert_eq!(silent_for(5).decide(false), PromotionDecision::Wait);
         assert_eq!(silent_for(7).decide(false), PromotionDecision::TakeOver);
         assert_eq!(
-            Evidence { archive_interval: None, ..silent_for(14) }.decide(false),
+            PrimaryStateEvidence { archive_interval: None, ..silent_for(14) }.decide(false),
             PromotionDecision::Wait
         );
     }
@@ -151,11 +155,11 @@ mod tests {
     fn known_loss_never_times_out_and_needs_acceptance() {
         let long = silent_for(3_600);
         for evidence in [
-            Evidence { obstacle: Some("a gap"), ..long },
-            Evidence { stopped_at: Some(102 * SECOND), ..long },
-            Evidence { since_activity: Duration::ZERO, ..long },
-            Evidence { since_activity: Duration::from_mins(10), ..long },
-            Evidence { newest: 200 * SECOND, ..long },
+            PrimaryStateEvidence { obstacle: Some("a gap"), ..long },
+            PrimaryStateEvidence { stopped_at: Some(102 * SECOND), ..long },
+            PrimaryStateEvidence { since_activity: Duration::ZERO, ..long },
+            PrimaryStateEvidence { since_activity: Duration::from_mins(10), ..long },
+            PrimaryStateEvidence { newest: 200 * SECOND, ..long },
         ] {
             assert!(matches!(evidence.decide(false), PromotionDecision::Blocked(_)));
             assert_eq!(evidence.decide(true), PromotionDecision::TakeOver);

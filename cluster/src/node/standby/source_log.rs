@@ -5,8 +5,8 @@
 //! complete up to the log time reported as known. Files may arrive late or out of order, or be merged
 //! concurrently; they are then read in a later round.
 
-use crate::log_time::Cut;
-use crate::node::log_archive::{self, ArchivePosition, Chain, group_dir, log_time_of};
+use crate::log_time::LogPrefixScanner;
+use crate::node::log_archive::{self, ArchivePosition, VerifiedLogChain, group_dir, log_time_of};
 use fen_raft::{CommittedEntry, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner, LogRange, directory_of};
@@ -17,7 +17,7 @@ use std::io;
 const READ_AHEAD_BYTES_MAX: usize = 64 << 20;
 
 /// A reader of one group's archived log. See the module documentation.
-pub(super) struct SourceLog {
+pub(super) struct ArchivedLogReader {
     owner: LogOwner,
     /// Entries that have been read but not yet released.
     buffered: VecDeque<CommittedEntry>,
@@ -31,7 +31,7 @@ pub(super) struct SourceLog {
     /// Whether the archive reports entries beyond those that it holds contiguously.
     has_gap: bool,
     /// Verifies that the files continue what the standby has applied.
-    chain: Chain,
+    chain: VerifiedLogChain,
     /// Whether the file with the entry before `next` has been read.
     has_read_files: bool,
     /// The latest log time that the archive shows, including entries that cannot be read yet.
@@ -42,7 +42,7 @@ pub(super) struct SourceLog {
     has_later_file: bool,
 }
 
-impl SourceLog {
+impl ArchivedLogReader {
     /// Creates a reader positioned after entry `last`, at which all logs have reached the log time `reached`.
     pub(super) fn after(owner: LogOwner, last: u64, reached: u64) -> Self {
         Self {
@@ -53,7 +53,7 @@ impl SourceLog {
             latest: reached,
             complete_until: 0,
             has_gap: false,
-            chain: Chain::after(GroupId(owner.group), last, reached),
+            chain: VerifiedLogChain::after(GroupId(owner.group), last, reached),
             has_read_files: false,
             newest: 0,
             blocked: None,
@@ -72,7 +72,7 @@ impl SourceLog {
     }
 
     /// Returns the entry that was missing at the last read although the other site had archived later ones.
-    pub(super) fn missing(&self) -> Option<u64> {
+    pub(super) fn missing_entry_index(&self) -> Option<u64> {
         self.has_gap.then_some(self.next)
     }
 
@@ -82,12 +82,12 @@ impl SourceLog {
     }
 
     /// Why reading has stopped: a corrupt or unreadable file, or a different history.
-    pub(super) fn blocked(&self) -> Option<&str> {
+    pub(super) fn blocked_reason(&self) -> Option<&str> {
         self.blocked.as_deref()
     }
 
     /// The latest log time that the archive shows, including entries that cannot be read yet.
-    pub(super) fn newest(&self) -> u64 {
+    pub(super) fn newest_log_time(&self) -> u64 {
         self.newest
     }
 
@@ -190,7 +190,7 @@ impl SourceLog {
 
     /// Releases the entries up to the log time `until`.
     pub(super) fn take(&mut self, until: u64) -> Vec<CommittedEntry> {
-        let mut cut = Cut::new(until, self.latest);
+        let mut cut = LogPrefixScanner::new(until, self.latest);
         let mut latest = self.latest;
         let taken = self.buffered.iter().take_while(|entry| {
             let time = self.time_of(entry);
@@ -211,7 +211,7 @@ impl SourceLog {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entry_batch::Packer;
+    use crate::entry_batch::EntryBatchPacker;
     use crate::node::log_archive::path_of;
     use fen_store::disk::MemoryDisk;
     use fen_store::log_archive as files;
@@ -220,7 +220,7 @@ mod tests {
 
     /// Writes an archive file of entries with the given log times.
     fn write_file(disk: &MemoryDisk, first: u64, times: &[u64]) {
-        let bodies: Vec<_> = times.iter().map(|time| Packer::default().finish_at(*time)).collect();
+        let bodies: Vec<_> = times.iter().map(|time| EntryBatchPacker::default().finish_at(*time)).collect();
         let entry =
             |(index, (body, time))| files::Entry { index, term: 1, kind: 2, timestamp: 5, time, body };
         let entries: Vec<_> = (first..)
@@ -240,7 +240,7 @@ mod tests {
     #[test]
     fn entries_are_released_by_time_and_late_files_are_awaited() {
         let disk = MemoryDisk::new();
-        let mut log = SourceLog::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
         log.read_new(&disk).unwrap();
         assert_eq!((log.complete_until(), log.last_released(), log.exists_in(&disk)), (0, 4, false));
         write_file(&disk, 3, &[10, 20, 30, 45, 40, 50]);
@@ -252,24 +252,28 @@ mod tests {
         assert_eq!((indexes(&log.take(44)), indexes(&log.take(45))), (vec![], vec![6, 7]));
         ArchivePosition { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
-        assert_eq!((log.complete_until(), log.missing()), (50, Some(9)), "entries 9 to 11 have not arrived");
+        assert_eq!(
+            (log.complete_until(), log.missing_entry_index()),
+            (50, Some(9)),
+            "entries 9 to 11 have not arrived"
+        );
         write_file(&disk, 9, &[60, 70, 75]);
         log.read_new(&disk).unwrap();
         assert_eq!(
             (log.complete_until(), indexes(&log.take(89)), log.last_released()),
             (90, vec![8, 9, 10, 11], 11)
         );
-        assert_eq!(log.missing(), None);
+        assert_eq!(log.missing_entry_index(), None);
     }
 
     #[test]
     fn a_gap_is_distinguished_from_a_late_last_file() {
         let disk = MemoryDisk::new();
-        let mut log = SourceLog::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
         write_file(&disk, 5, &[30]);
         ArchivePosition { next: 8, time: 60 }.write(&disk, OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
-        assert_eq!((log.missing(), log.gap(), log.newest()), (Some(6), None, 60));
+        assert_eq!((log.missing_entry_index(), log.gap(), log.newest_log_time()), (Some(6), None, 60));
         write_file(&disk, 7, &[50]);
         log.read_new(&disk).unwrap();
         assert_eq!(log.gap(), Some(6));
@@ -278,29 +282,29 @@ mod tests {
     #[test]
     fn entries_before_a_corrupt_file_are_still_returned() {
         let disk = MemoryDisk::new();
-        let mut log = SourceLog::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
         write_file(&disk, 5, &[30]);
         write_file(&disk, 6, &[40]);
         let path = path_of(OWNER, &LogRange { first: 6, last: 6, time: 0, bytes: 0 });
         assert!(disk.flip(&path, 100, 1));
         log.read_new(&disk).unwrap();
-        assert!(log.blocked().is_some());
+        assert!(log.blocked_reason().is_some());
         assert_eq!((log.complete_until(), indexes(&log.take(99))), (30, vec![5]));
         assert!(disk.flip(&path, 100, 1));
         log.read_new(&disk).unwrap();
-        assert_eq!((log.blocked(), log.complete_until()), (None, 40));
+        assert_eq!((log.blocked_reason(), log.complete_until()), (None, 40));
     }
 
     #[test]
     fn an_archive_of_another_history_is_not_followed() {
         let disk = MemoryDisk::new();
         // The standby has entry 4 by time 20. In this archive, entry 4 was written later.
-        let mut log = SourceLog::after(OWNER, 4, 20);
+        let mut log = ArchivedLogReader::after(OWNER, 4, 20);
         write_file(&disk, 3, &[10, 25]);
         write_file(&disk, 5, &[30]);
         ArchivePosition { next: 6, time: 60 }.write(&disk, OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
-        assert!(log.blocked().is_some());
+        assert!(log.blocked_reason().is_some());
         assert_eq!((log.complete_until(), indexes(&log.take(99))), (0, vec![]));
     }
 }

@@ -4,16 +4,17 @@
 //! afterwards. So the standby stops where the parent is about to release its customers, until the directory's log shows the
 //! copy or the end of the split. If the primary stops in between, the standby abandons the split.
 
-use super::source_log::SourceLog;
+use super::source_log::ArchivedLogReader;
 use crate::directory::{Directory, DirectoryChange, SplitCopy, SplitEvent};
 use fen_book::Behaviour;
 use std::collections::BTreeMap;
 
-const REINITIALISE: &str = "reinitialise the standby from a backup taken after that (fen cluster follow)";
+const REINITIALISE_STANDBY_HINT: &str =
+    "reinitialise the standby from a backup taken after that (fen cluster follow)";
 
 /// The constraints that the unapplied part of the directory's log puts on the next round.
 #[derive(Default)]
-pub(super) struct SplitOutlook {
+pub(super) struct SplitConstraints {
     /// The latest log time that the round may include.
     pub(super) limit: Option<u64>,
     /// The copy that the standby has yet to make.
@@ -26,9 +27,13 @@ pub(super) struct SplitOutlook {
     pub(super) idle_until: BTreeMap<u32, u64>,
 }
 
-impl SplitOutlook {
+impl SplitConstraints {
     /// `abandoned` is the new shard of a split that the primary will never finish.
-    pub(super) fn of(directory: &Directory, logs: &BTreeMap<u32, SourceLog>, abandoned: Option<u32>) -> Self {
+    pub(super) fn of(
+        directory: &Directory,
+        logs: &BTreeMap<u32, ArchivedLogReader>,
+        abandoned: Option<u32>,
+    ) -> Self {
         let mut outlook = Self::default();
         let (Some(standby), Some(log)) = (&directory.standby, logs.get(&0)) else { return outlook };
         let (undecided, mut behaviour) = (directory.undecided_split(), directory.behaviour);
@@ -63,7 +68,7 @@ impl SplitOutlook {
             outlook.stop_at(standby.reached);
         }
         if let Some(copy) = outlook.copy {
-            let mut parent = logs.get(&copy.parent).into_iter().flat_map(SourceLog::buffered);
+            let mut parent = logs.get(&copy.parent).into_iter().flat_map(ArchivedLogReader::buffered);
             if standby.places.get(&copy.parent).is_none_or(|position| *position > copy.at) {
                 outlook.copy = None;
                 outlook.block(
@@ -84,7 +89,7 @@ impl SplitOutlook {
 
     fn block(&mut self, time: u64, reason: &str) {
         self.stop_at(time);
-        self.obstacle.get_or_insert_with(|| format!("{reason}: {REINITIALISE}"));
+        self.obstacle.get_or_insert_with(|| format!("{reason}: {REINITIALISE_STANDBY_HINT}"));
     }
 }
 

@@ -1,6 +1,6 @@
 //! A node's state as part of a primary or standby site.
 
-use super::position::Progress;
+use super::position::StandbyProgressReport;
 use crate::directory::SiteFence;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -20,7 +20,7 @@ pub(crate) struct SiteState {
     /// Why a promotion would have to accept data loss; empty if there is no known reason.
     pub(super) data_loss: Mutex<String>,
     /// The latest reports of this site's standbys.
-    standbys: Mutex<Vec<Progress>>,
+    standbys: Mutex<Vec<StandbyProgressReport>>,
 }
 
 impl SiteState {
@@ -50,11 +50,11 @@ impl SiteState {
         *self.data_loss.lock().unwrap_or_else(PoisonError::into_inner) = reason;
     }
 
-    pub(super) fn standbys(&self) -> Vec<Progress> {
+    pub(super) fn standbys(&self) -> Vec<StandbyProgressReport> {
         self.standbys.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    pub(super) fn set_standbys(&self, standbys: Vec<Progress>) {
+    pub(super) fn set_standbys(&self, standbys: Vec<StandbyProgressReport>) {
         *self.standbys.lock().unwrap_or_else(PoisonError::into_inner) = standbys;
     }
 

@@ -1,6 +1,6 @@
 //! The two-site status that a node reports.
 
-use super::position::Progress;
+use super::position::StandbyProgressReport;
 use crate::directory::{Directory, Takeover};
 use crate::node::NodeContext;
 use fen_api::wire;
@@ -23,7 +23,7 @@ impl NodeContext {
     /// The standbys that report their progress through this site's archive.
     pub(crate) fn standby_reports(&self) -> Vec<wire::StandbyStatus> {
         let now = self.router.clocks().system_time();
-        let status = |progress: Progress| wire::StandbyStatus {
+        let status = |progress: StandbyProgressReport| wire::StandbyStatus {
             site: progress.site,
             cluster: self.cluster.clone(),
             behind_ms: now.saturating_sub(progress.reached) / 1_000_000,

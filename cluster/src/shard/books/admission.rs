@@ -44,25 +44,29 @@ fn is_paid_from_suspense(event: &Transfer) -> bool {
 impl SlotGuard<'_> {
     fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, String> {
         Ok(match number {
-            book::CREATE_ACCOUNTS => {
-                steps::read::<Account>(body)?.iter().all(|account| self.admits_opening(account.id))
+            book::CREATE_ACCOUNTS => steps::borrow_aligned_records::<Account>(body)?
+                .iter()
+                .all(|account| self.admits_opening(account.id)),
+            book::OPEN_ACCOUNTS => {
+                steps::borrow_aligned_records::<AccountOpening>(body)?.iter().all(|opening| {
+                    self.admits_opening(opening.account.id)
+                        && self.slot_ownership.accepts_writes(opening.contra_account_id)
+                })
             }
-            book::OPEN_ACCOUNTS => steps::read::<AccountOpening>(body)?.iter().all(|opening| {
-                self.admits_opening(opening.account.id)
-                    && self.slot_ownership.accepts_writes(opening.contra_account_id)
-            }),
-            book::SET_LIMITS => steps::read::<LimitChange>(body)?
+            book::SET_LIMITS => steps::borrow_aligned_records::<LimitChange>(body)?
                 .iter()
                 .all(|change| self.slot_ownership.accepts_writes(change.account_id)),
             book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
-                steps::read::<Transfer>(body)?.iter().all(|event| self.admits_transfer(event))
+                steps::borrow_aligned_records::<Transfer>(body)?
+                    .iter()
+                    .all(|event| self.admits_transfer(event))
             }
-            kind::OUT => steps::read::<Transfer>(body)?
+            kind::RESERVE_ON_SOURCE => steps::borrow_aligned_records::<Transfer>(body)?
                 .iter()
                 .all(|event| self.admits_transfer(event) || is_paid_from_suspense(event)),
-            book::END_CHAINS => {
-                steps::read::<ChainEnd>(body)?.iter().all(|end| self.owns_chain(end.pending_id))
-            }
+            book::END_CHAINS => steps::borrow_aligned_records::<ChainEnd>(body)?
+                .iter()
+                .all(|end| self.owns_chain(end.pending_id)),
             book::LOANS => match LoanCommand::decode(body) {
                 Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) => {
                     self.slot_ownership.leaving.is_none()
@@ -81,11 +85,11 @@ impl SlotGuard<'_> {
                 }),
                 Err(_) => true,
             },
-            kind::IN | kind::ABANDON => {
+            kind::APPLY_LEG_ON_TARGET | kind::ABANDON_LEG_ON_TARGET => {
                 let (_, legs) = steps::decode_step::<Transfer>(body)?;
                 legs.iter().all(|leg| self.slot_ownership.accepts_writes(leg.credit_account_id))
             }
-            kind::END => {
+            kind::END_LEG_ON_TARGET => {
                 let (_, ends) = steps::decode_step::<LegEnd>(body)?;
                 ends.iter().all(|end| self.owns_pending(step_id(end.id, Step::Leg)))
             }

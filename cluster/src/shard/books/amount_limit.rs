@@ -10,7 +10,7 @@ use std::borrow::Cow;
 use std::io;
 
 /// The maximum amount of one cross-shard transfer, from behaviour version 6.
-const AMOUNT_MAX: Amount = Amount::new(1 << 80);
+const CROSS_SHARD_AMOUNT_MAX: Amount = Amount::new(1 << 80);
 
 const _: () =
     assert!(fen_book::loan::money::MONEY_MAX < 1 << 80, "the ledger's own payments are never limited");
@@ -18,7 +18,7 @@ const _: () =
 impl ShardLedger {
     /// Returns whether an amount is too large to pass through a clearing account.
     pub(super) fn exceeds_clearing_limit(&self, amount: Amount) -> bool {
-        amount > AMOUNT_MAX && self.shard.book().behaviour().limits_cross_shard_amounts()
+        amount > CROSS_SHARD_AMOUNT_MAX && self.shard.book().behaviour().limits_cross_shard_amounts()
     }
 
     /// Returns whether a transfer is too large and new. For an id in use, the book compares the two transfers.
@@ -36,9 +36,9 @@ impl ShardLedger {
                 && event.flags.contains(steps::CROSS_SHARD)
                 && self.exceeds_clearing_limit(event.amount)
                 // The retry of a transfer that predates the limit must still match it.
-                && self.existing_amount(event)?.is_none_or(|amount| amount <= AMOUNT_MAX)
+                && self.existing_amount(event)?.is_none_or(|amount| amount <= CROSS_SHARD_AMOUNT_MAX)
             {
-                limited.to_mut()[index].amount = AMOUNT_MAX;
+                limited.to_mut()[index].amount = CROSS_SHARD_AMOUNT_MAX;
             }
         }
         Ok(limited)

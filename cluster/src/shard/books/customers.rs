@@ -1,7 +1,7 @@
 //! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
 
 use super::{ShardLedger, WRONG_SHARD, invalid_entry};
-use crate::shard::customer_records::{CONFLICT, CustomerRecords, RecordsCommand};
+use crate::shard::customer_records::{CustomerRecords, RecordsCommand, VERSION_CONFLICT_RESPONSE};
 use bytes::Bytes;
 use fen_book::home::{Slot, Slots};
 use std::io;
@@ -47,7 +47,11 @@ impl ShardLedger {
         if !owns_all || !self.shard.book().behaviour().logs_customer_records() {
             return Ok(Bytes::from_static(WRONG_SHARD));
         }
-        Ok(if self.customer_records.apply(command) { Bytes::new() } else { Bytes::from_static(CONFLICT) })
+        Ok(if self.customer_records.apply(command) {
+            Bytes::new()
+        } else {
+            Bytes::from_static(VERSION_CONFLICT_RESPONSE)
+        })
     }
 
     /// Drops the records of the other shard once a split can no longer be aborted.

@@ -3,7 +3,7 @@
 
 use super::ShardLedger;
 use crate::peer_request::cut::{CutPart, CutRequest, InFlightTransfer};
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_api::records::{self, halves, wide};
 use fen_api::{reports, wire};
 use fen_book::clearing::{Step, as_submitted, is_clearing, step_id};
@@ -77,7 +77,7 @@ impl ShardLedger {
             payee: halves(transfer.credit_account_id.get()),
             has_one_record: open.has_one_record(),
             pending: hold.and_then(|hold| halves(hold.transfer.amount.get())),
-            posted: halves(open.posted.get()).filter(|_| open.stage() == Stage::Posting),
+            posted: halves(open.posted.get()).filter(|_| open.stage() == CrossShardStage::Posting),
         }
     }
 

@@ -15,16 +15,16 @@ mod rule_changes;
 use super::{ShardLedger, WRONG_SHARD, invalid_entry};
 use crate::command_subjects::{
     CommandAuthoriser, CommandFacts, LedgerAndProduct, MovedAmount, OrderDetails, ReservationDetails,
-    amount_of_order, classify_loan_event, customer, moved_by_agreements, moved_by_ends, moved_by_orders,
-    moved_by_records,
+    amount_of_order, classify_loan_event, moved_by_agreements, moved_by_ends, moved_by_orders,
+    moved_by_records, owning_customer_id,
 };
 use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED, kind};
 use bytes::Bytes;
-use fen_access::allowed_sums::SumCommand;
-use fen_access::day_sums::SumKind;
+use fen_access::allowed_sums::DailyLimitCommand;
+use fen_access::day_sums::DailyTotalKind;
 use fen_access::role::Permission;
-use fen_access::shard_grants::{Requesters, Update};
-use fen_access::{Operation, Principal, Rejection, ShardGrants};
+use fen_access::shard_grants::{GrantsUpdate, RequesterAndApprover};
+use fen_access::{AccessDenial, Operation, Principal, ShardGrants};
 use fen_api::records::unpack_results;
 use fen_api::wire;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
@@ -51,7 +51,7 @@ pub(crate) const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 /// The first byte of the response to a command that was rejected as a whole; a message follows. No other
 /// response starts with it and has a length of one more than a multiple of [`RESPONSE_ALIGNMENT`].
-const FORBIDDEN: u8 = 0xfe;
+const FORBIDDEN_RESPONSE_TAG: u8 = 0xfe;
 const RESPONSE_ALIGNMENT: usize = 16;
 
 /// The caller of the subsequent commands, as recorded in a log entry: the number of grant changes that the
@@ -86,9 +86,9 @@ impl CallerEntry {
 }
 
 /// Encodes a rejection response.
-pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
-    let mut response = vec![FORBIDDEN];
-    let needs_approval = matches!(rejection, Rejection::NeedsApproval { .. });
+pub(crate) fn encode_forbidden_response(rejection: &AccessDenial) -> Bytes {
+    let mut response = vec![FORBIDDEN_RESPONSE_TAG];
+    let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
     response.extend_from_slice(
         crate::compat_0_2_0_3::encode_denial(&rejection.to_string(), needs_approval).as_bytes(),
     );
@@ -100,8 +100,9 @@ pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
 /// Returns the rejection message if the response is a rejection.
 pub fn parse_rejection(response: &[u8]) -> Option<String> {
     let (first, message) = response.split_first()?;
-    let is_rejection =
-        *first == FORBIDDEN && !message.is_empty() && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
+    let is_rejection = *first == FORBIDDEN_RESPONSE_TAG
+        && !message.is_empty()
+        && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
     is_rejection.then(|| String::from_utf8_lossy(message).trim_end().to_owned())
 }
 
@@ -124,34 +125,34 @@ impl ShardLedger {
         self.shard.set_caller(name);
         // Usually this is the previous caller, with an empty one between log entries.
         if !name.is_empty() && *name != self.parsed_caller.0 {
-            self.parsed_caller = (name.clone(), Requesters::parse(name));
+            self.parsed_caller = (name.clone(), RequesterAndApprover::parse(name));
         }
         Ok(())
     }
 
     /// Applies a grants update from the log and records it in history.
     pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
-        let update: Update = serde_json::from_slice(body).map_err(invalid_entry)?;
+        let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry)?;
         if self.grants.apply(self.number, update) {
             self.shard.record_grants(std::str::from_utf8(body).map_err(invalid_entry)?);
             // Counts this as a command, so that ledgers at the same command count are identical.
-            self.post(proposed_time, &Command::Pulse)?;
+            self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         }
         Ok(Bytes::new())
     }
 
     /// Adjusts a user's daily total across all shards: allows a further amount, or returns an unused one.
     pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
-        let order: SumCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
+        let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
         let day = self.totals_day(proposed_time);
         let reply = self.grants.apply_sum_command(day, order);
         // Counts this as a command, so that ledgers at the same command count are identical.
-        self.post(proposed_time, &Command::Pulse)?;
+        self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry)?))
     }
 
     /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
-    pub(crate) fn details(&self, orders: &[LoanOrder]) -> Vec<OrderDetails> {
+    pub(crate) fn loan_order_details(&self, orders: &[LoanOrder]) -> Vec<OrderDetails> {
         let details = |order: &LoanOrder| {
             let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
             let amount = amount_of_order(order, self).get();
@@ -167,7 +168,7 @@ impl ShardLedger {
 
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
     pub(super) fn check_access(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
-        let anonymous = Requesters::default();
+        let anonymous = RequesterAndApprover::default();
         let callers = if self.caller.name.is_empty() { &anonymous } else { &self.parsed_caller.1 };
         self.check_access_of((callers, self.caller.grants_version), number, body)
     }
@@ -175,7 +176,7 @@ impl ShardLedger {
     /// Like [`ShardLedger::check_access`], for the given callers and the grants version that admitted them.
     fn check_access_of(
         &self,
-        (callers, grants_version): (&Requesters, u32),
+        (callers, grants_version): (&RequesterAndApprover, u32),
         number: u16,
         body: &[u8],
     ) -> io::Result<Option<Bytes>> {
@@ -191,26 +192,26 @@ impl ShardLedger {
             Some(_) if !self.grants.is_current_for(self.number) => retry(),
             None | Some(Ok(())) => None,
             Some(Err(_)) if grants_version > self.grants.version() => retry(),
-            Some(Err(Rejection::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
-            Some(Err(rejection)) => Some(forbidden(&rejection)),
+            Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
+            Some(Err(rejection)) => Some(encode_forbidden_response(&rejection)),
         })
     }
 
     /// Authorises a command. Returns `None` for the cluster's internal commands.
     fn authorize(
         &self,
-        callers: &Requesters,
+        callers: &RequesterAndApprover,
         number: u16,
         body: &[u8],
-    ) -> io::Result<Option<Result<(), Rejection>>> {
+    ) -> io::Result<Option<Result<(), AccessDenial>>> {
         let records = |authoriser: CommandAuthoriser<'_>| authoriser.check_records(number, body);
-        if number == kind::OUT {
-            let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
+        if number == kind::RESERVE_ON_SOURCE {
+            let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry)?;
             // Payments ordered by a book are made by the cluster itself.
             let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED));
             return Ok((!is_ordered).then(|| self.admit(callers, records)));
         }
-        if number > kind::OUT {
+        if number > kind::RESERVE_ON_SOURCE {
             return Ok(None);
         }
         if number == book::LOANS {
@@ -261,9 +262,9 @@ impl ShardLedger {
 
     fn admit(
         &self,
-        callers: &Requesters,
-        check: impl Fn(CommandAuthoriser<'_>) -> Result<(), Rejection>,
-    ) -> Result<(), Rejection> {
+        callers: &RequesterAndApprover,
+        check: impl Fn(CommandAuthoriser<'_>) -> Result<(), AccessDenial>,
+    ) -> Result<(), AccessDenial> {
         let behaviour = Behaviour::new(self.behaviour());
         self.grants.authorize(callers, |holders, principal, eyes| {
             check(CommandAuthoriser { holders, principal, approval: eyes, facts: self, behaviour })
@@ -311,7 +312,7 @@ impl ShardLedger {
                 }
                 Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
             },
-            kind::OUT
+            kind::RESERVE_ON_SOURCE
             | book::CREATE_TRANSFERS
             | book::CREATE_TRANSFERS_WITH_BALANCES
             | book::OPEN_ACCOUNTS
@@ -329,10 +330,11 @@ impl ShardLedger {
     /// sets them and the customer had no limits or teller-set ones.
     fn limits_of(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
-        let (principal, customer) = (self.parsed_caller.1.requester.as_ref()?, customer(order.account_id));
+        let (principal, customer) =
+            (self.parsed_caller.1.requester.as_ref()?, owning_customer_id(order.account_id));
         let can_lend = self
             .grants
-            .holders()
+            .permission_table()
             .get(principal)
             .is_some_and(|permissions| permissions.has_permission(Permission::Lend));
         let had_none = self.record_of_customer(order.account_id).is_none();
@@ -370,8 +372,8 @@ impl ShardLedger {
             return Ok(false);
         }
         match number {
-            kind::OUT | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
-                for event in steps::read::<Transfer>(body).map_err(invalid_entry)? {
+            kind::RESERVE_ON_SOURCE | book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
+                for event in steps::borrow_aligned_records::<Transfer>(body).map_err(invalid_entry)? {
                     if self.cross_shard_transfers.get(event.id).is_none() && self.find(event.id)?.is_none() {
                         return Ok(false);
                     }
@@ -393,8 +395,8 @@ impl ShardLedger {
 fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
     let is_created = |name: &str| name == "created";
     match number {
-        kind::OUT => {
-            let results = steps::results(response).unwrap_or_default();
+        kind::RESERVE_ON_SOURCE => {
+            let results = steps::decode_step_results(response).unwrap_or_default();
             let is_new = |progress| {
                 !matches!(progress, steps::Disposition::AlreadyInFlight | steps::Disposition::Known)
             };
@@ -526,8 +528,9 @@ impl CommandFacts for ShardLedger {
     }
 
     fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
-        self.record_of_customer(account).is_some_and(|existing| allows_more(&existing, record))
-            && !self.grants.is_limited_by_teller(customer(account))
+        self.record_of_customer(account)
+            .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
+            && !self.grants.is_limited_by_teller(owning_customer_id(account))
     }
 
     fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
@@ -560,14 +563,19 @@ impl CommandFacts for ShardLedger {
         Some((account, event.act.amount()?))
     }
 
-    fn moved_today(&self, principal: &Principal, ledger: u32, kind: SumKind) -> u128 {
+    fn moved_today(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
         let day = self.totals_day(self.proposed_time);
-        self.grants.moved().of(self.grants.person_behind(principal), day, ledger, kind)
+        self.grants.unapproved_daily_totals().total_for(
+            self.grants.person_behind(principal),
+            day,
+            ledger,
+            kind,
+        )
     }
 }
 
 /// Returns whether the later record allows the customer something that the earlier one forbids.
-fn allows_more(earlier: &CustomerRecord, later: &CustomerRecord) -> bool {
+fn relaxes_customer_restrictions(earlier: &CustomerRecord, later: &CustomerRecord) -> bool {
     let is_raised = |(before, after): (Option<Amount>, Option<Amount>)| {
         before
             .is_some_and(|before| after.is_none_or(|after| after > before || earlier.ledger != later.ledger))

@@ -7,10 +7,11 @@
 
 use super::{ShardLedger, WRONG_SHARD, invalid_entry, split_command};
 use crate::shard::id_entries::{
-    self, ADVANCE_STAGE, BackfillStage, ByteCode, IdEntry, IdListing, Presence, RecordChange,
+    self, ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdEntry, IdListing, IdPresence,
+    SingleByteEncoding,
 };
-use crate::shard::id_records::IdRecords;
-use crate::shard::new_ids::{self, IdKind, OwnedId, Owner, home_slot};
+use crate::shard::id_records::ForwardingRecords;
+use crate::shard::new_ids::{self, IdKind, OwnedId, OwningCustomer, home_slot};
 use bytes::Bytes;
 use std::io;
 use zerocopy::IntoBytes;
@@ -19,16 +20,16 @@ use zerocopy::IntoBytes;
 const OBJECTS_PER_PAGE: usize = 2_048;
 
 impl ShardLedger {
-    pub(crate) fn id_records(&self) -> &IdRecords {
+    pub(crate) fn id_records(&self) -> &ForwardingRecords {
         &self.id_records
     }
 
-    pub(crate) fn id_records_mut(&mut self) -> &mut IdRecords {
+    pub(crate) fn id_records_mut(&mut self) -> &mut ForwardingRecords {
         &mut self.id_records
     }
 
     #[must_use]
-    pub(crate) fn with_id_records(self, id_records: IdRecords) -> Self {
+    pub(crate) fn with_id_records(self, id_records: ForwardingRecords) -> Self {
         Self { id_records, ..self }
     }
 
@@ -53,22 +54,23 @@ impl ShardLedger {
     fn served_object(&self, kind: IdKind, id: u128) -> Option<OwnedId> {
         let book = self.shard.book();
         let account = kind.account_in(book, id).filter(|account| book.accounts().serves(*account))?;
-        let owner = Owner::of(account);
+        let owner = OwningCustomer::of(account);
         // A split copies the bank's own objects, but only the first shard serves them.
-        (owner != Owner::BANK || self.number == 1).then_some(OwnedId { kind, id, owner })
+        (owner != OwningCustomer::BANK || self.number == 1).then_some(OwnedId { kind, id, owner })
     }
 
     /// Returns this shard's knowledge of an id.
-    pub(crate) fn presence(&self, asked: OwnedId) -> IdEntry<Presence> {
+    pub(crate) fn id_presence(&self, asked: OwnedId) -> IdEntry<IdPresence> {
         if let Some(object) = self.served_object(asked.kind, asked.id) {
-            return IdEntry::new(object, Presence::Here);
+            return IdEntry::new(object, IdPresence::Here);
         }
         let record = self.id_records.get(asked.kind, asked.id);
-        record.map_or(IdEntry::new(asked, Presence::Absent), |record| record.with_code(Presence::Forwarded))
+        record
+            .map_or(IdEntry::new(asked, IdPresence::Absent), |record| record.with_code(IdPresence::Forwarded))
     }
 
     /// Wraps entries as the response to a query.
-    pub(crate) fn listing(&self, entries: Vec<IdEntry<Presence>>) -> IdListing {
+    pub(crate) fn listing(&self, entries: Vec<IdEntry<IdPresence>>) -> IdListing {
         IdListing {
             stage: self.id_records.stage(),
             has_more: false,
@@ -81,13 +83,13 @@ impl ShardLedger {
     pub(crate) fn list_objects(&self, page: usize) -> IdListing {
         let start = page.saturating_mul(OBJECTS_PER_PAGE);
         let end = start.saturating_add(OBJECTS_PER_PAGE);
-        let entries = self.objects(start, end).map(|object| IdEntry::new(object, Presence::Here));
+        let entries = self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::Here));
         let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.shard.book(), end).is_some());
         IdListing { has_more, ..self.listing(entries.collect()) }
     }
 
     /// Iterates over the served objects of all kinds in a range of positions.
-    fn objects(&self, start: usize, end: usize) -> impl Iterator<Item = OwnedId> {
+    fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = OwnedId> {
         IdKind::ALL.iter().copied().flat_map(move |kind| {
             let ids = (start..end).map_while(move |position| kind.id_at(self.shard.book(), position));
             ids.filter_map(move |id| self.served_object(kind, id))
@@ -95,12 +97,12 @@ impl ShardLedger {
     }
 
     pub(super) fn apply_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
-        if number == ADVANCE_STAGE {
+        if number == ADVANCE_BACKFILL_STAGE {
             let stage = body.first().copied().and_then(BackfillStage::from_number);
             self.id_records.advance_to(stage.ok_or_else(|| invalid_entry("unknown stage"))?);
             return Ok(Bytes::new());
         }
-        let changes = id_entries::decode::<RecordChange>(body);
+        let changes = id_entries::decode::<ForwardingRecordChange>(body);
         let changes = changes.ok_or_else(|| invalid_entry("malformed forwarding record"))?;
         if !changes.iter().all(|change| self.accepts_home_writes(change.object.id)) {
             return Ok(Bytes::from_static(WRONG_SHARD));
@@ -110,7 +112,7 @@ impl ShardLedger {
             if self.served_object(change.object.kind, change.object.id).is_none() {
                 self.id_records.apply(change);
             }
-            results.push(self.presence(change.object));
+            results.push(self.id_presence(change.object));
         }
         Ok(id_entries::encode(&results))
     }
@@ -124,7 +126,7 @@ impl ShardLedger {
         if self.id_records.is_empty() && leaving.is_none() {
             return true;
         }
-        new_ids::created_by(number, body).iter().all(|object| {
+        new_ids::ids_created_by_command(number, body).iter().all(|object| {
             let is_moving = leaving.is_some_and(|leaving| leaving.slots.has(home_slot(object.id)));
             !(is_moving || self.id_records.conflicts_with(object)) || object.kind.exists_in(book, object.id)
         })
@@ -137,7 +139,7 @@ impl ShardLedger {
             return;
         };
         let served = ownership.served;
-        let is_release = number == split_command::kind::RELEASE
+        let is_release = number == split_command::kind::SPLIT_RELEASE_KIND
             && self.shard.book().behaviour().forwards_ids_from_home_slots();
         if let Some(moving) = ownership.leaving.as_ref().filter(|_| is_release).map(|leaving| leaving.slots) {
             let is_separated = |object: &OwnedId| {
@@ -145,9 +147,10 @@ impl ShardLedger {
                 served.has(home)
                     && moving.has(home) != object.owner.slot().is_some_and(|slot| moving.has(slot))
             };
-            let separated: Vec<OwnedId> = self.objects(0, usize::MAX).filter(is_separated).collect();
+            let separated: Vec<OwnedId> =
+                self.served_object_ids(0, usize::MAX).filter(is_separated).collect();
             for object in separated {
-                self.id_records.apply(&IdEntry::new(object, RecordChange::Register));
+                self.id_records.apply(&IdEntry::new(object, ForwardingRecordChange::Register));
             }
         }
         self.id_records.retain(&served);

@@ -2,7 +2,9 @@
 
 use super::{ShardLedger, WRONG_SHARD, invalid_entry};
 use crate::shard::kind;
-use crate::shard::lending_quotas::{LendingQuotas, NEEDS_QUOTA, QuotaCommand, QuotaDemand, QuotaResponse};
+use crate::shard::lending_quotas::{
+    LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
+};
 use bytes::Bytes;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
@@ -12,7 +14,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 /// A draw can add more exposure than its amount, such as a financed fee, so its demand is this multiple.
-const DEMAND_FACTOR: u128 = 2;
+const QUOTA_DEMAND_FACTOR: u128 = 2;
 
 fn loan_events(number: u16, body: &[u8]) -> Vec<LoanOrder> {
     if number == kind::LOANS
@@ -67,7 +69,7 @@ impl ShardLedger {
                 continue;
             }
             let exposure =
-                i128::try_from(opening.amount.get().saturating_mul(DEMAND_FACTOR)).unwrap_or(i128::MAX);
+                i128::try_from(opening.amount.get().saturating_mul(QUOTA_DEMAND_FACTOR)).unwrap_or(i128::MAX);
             let amount =
                 &mut demands.entry(product).or_insert(QuotaDemand { product, limits, amount: [0; 2] }).amount;
             *amount = [amount[0].saturating_add(exposure), amount[1] + 1];
@@ -83,7 +85,7 @@ impl ShardLedger {
             |demand: &&QuotaDemand| !self.lending_quotas.covers(demand, book.product_usage(demand.product));
         let unmet: Vec<&QuotaDemand> = demands.iter().filter(is_unmet).collect();
         if !unmet.is_empty() {
-            let mut response = vec![NEEDS_QUOTA];
+            let mut response = vec![NEEDS_QUOTA_RESPONSE_TAG];
             serde_json::to_writer(&mut response, &unmet).expect("demands always serialise");
             return Err(response.into());
         }

@@ -2,9 +2,9 @@
 //! the target shard's decision, and removes completed transfers. See `cross_shard_transfer.rs`.
 
 use super::{ShardLedger, invalid_entry};
-use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
 use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision};
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_book::clearing::{self, Step, step_id};
@@ -12,21 +12,25 @@ use fen_book::{Amount, CreateTransferStatus as Status, Transfer, TransferFlags, 
 use std::io;
 
 /// Number of payments prefetched before they are decided. Large enough for the memory accesses to overlap.
-const LOOK_AHEAD: usize = 32;
+const PREFETCHED_PAYMENTS_COUNT: usize = 32;
 
 impl ShardLedger {
     /// Source shard: posts or voids the reserved amounts according to the target's decisions.
-    pub(super) fn decide(&mut self, proposal: u64, target_decisions: &[LegDecision]) -> io::Result<Bytes> {
+    pub(super) fn apply_leg_decisions(
+        &mut self,
+        proposal: u64,
+        target_decisions: &[LegDecision],
+    ) -> io::Result<Bytes> {
         let mut settles = Vec::new();
         let mut decisions = SentDecisions::default();
         let mut results = Vec::with_capacity(target_decisions.len());
         for (index, decision) in target_decisions.iter().enumerate() {
-            if index.is_multiple_of(LOOK_AHEAD) {
-                let next = target_decisions[index..].iter().take(LOOK_AHEAD);
+            if index.is_multiple_of(PREFETCHED_PAYMENTS_COUNT) {
+                let next = target_decisions[index..].iter().take(PREFETCHED_PAYMENTS_COUNT);
                 self.cross_shard_transfers.prefetch(&next.map(|decision| decision.id));
             }
             let open = self.cross_shard_transfers.get(decision.id);
-            let open = open.filter(|open| open.stage() == Stage::Out && self.owns_payer(open));
+            let open = open.filter(|open| open.stage() == CrossShardStage::Out && self.owns_payer(open));
             let Some(open) = open else {
                 results.push((
                     PackedResult { timestamp: self.shard.book().clock(), status: 0 },
@@ -43,7 +47,7 @@ impl ShardLedger {
                 self.cross_shard_transfers.remove(decision.id);
             } else {
                 self.decide_hold(decision, status, open.is_reservation(), &mut settles)?;
-                self.settled.push((Milestone::Decision, decision.id, result));
+                self.settled.push((TransferMilestone::Decision, decision.id, result));
             }
             results.push((result, Disposition::Final));
         }
@@ -66,12 +70,12 @@ impl ShardLedger {
     ) -> io::Result<()> {
         let is_pending = self.shard.book().pendings().get(decision.id).is_some();
         if status == Status::Created && is_reservation {
-            let stage = if is_pending { Stage::Reserved } else { Stage::Voiding };
+            let stage = if is_pending { CrossShardStage::Reserved } else { CrossShardStage::Voiding };
             self.cross_shard_transfers.advance(decision.id, stage, Amount::ZERO);
             return Ok(());
         }
         if is_pending {
-            settles.push(settle(decision, status));
+            settles.push(build_settlement_transfer(decision, status));
         } else if status == Status::Created {
             return Err(invalid_entry("an in-flight transfer without a timeout must remain reserved"));
         }
@@ -124,7 +128,7 @@ impl ShardLedger {
                 }
                 let (result, _) = &mut results[*index];
                 result.timestamp = outcome.timestamp;
-                self.settled.push((Milestone::Decision, event.id, *result));
+                self.settled.push((TransferMilestone::Decision, event.id, *result));
             }
             first = last;
         }
@@ -138,10 +142,10 @@ impl ShardLedger {
     pub(super) fn remove_completed(&mut self, ids: &[TransferId]) -> Bytes {
         for id in ids {
             let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
-            if matches!(stage, Some(Stage::Posting | Stage::Voiding)) {
+            if matches!(stage, Some(CrossShardStage::Posting | CrossShardStage::Voiding)) {
                 self.cross_shard_transfers.remove(*id);
                 let result = PackedResult { timestamp: self.shard.book().clock(), status: 0 };
-                self.settled.push((Milestone::End, *id, result));
+                self.settled.push((TransferMilestone::End, *id, result));
             }
         }
         Bytes::new()
@@ -165,7 +169,7 @@ impl SentDecisions {
     }
 }
 
-fn settle(decision: &LegDecision, status: Status) -> Transfer {
+fn build_settlement_transfer(decision: &LegDecision, status: Status) -> Transfer {
     let posts = status == Status::Created;
     Transfer {
         id: step_id(decision.id, Step::Settle),

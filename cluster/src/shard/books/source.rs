@@ -1,9 +1,9 @@
 //! The source shard's first step of a cross-shard transfer: it reserves the amount, or applies a client's post or
 //! void of such a reservation. `settlement.rs` applies the target shard's decision. See `cross_shard_transfer.rs`.
 
-use super::{ClearingAccounts, RESOLVES_PENDING, ShardLedger, invalid_entry};
+use super::{ClearingAccounts, POST_OR_VOID_FLAGS, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::steps::{self, Disposition};
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::replies;
@@ -54,7 +54,7 @@ impl ShardLedger {
         let (unmarked, closed_payees) = self.take_closed_payees(events, trust);
         let limited = self.limit_balancing(&unmarked)?;
         let events = &limited[..];
-        let has_resolutions = events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING));
+        let has_resolutions = events.iter().any(|event| event.flags.intersects(POST_OR_VOID_FLAGS));
         let mut created_in_batch = BTreeSet::new();
         let mut steps = Vec::with_capacity(events.len());
         let mut records: Vec<Transfer> = Vec::with_capacity(events.len());
@@ -79,9 +79,11 @@ impl ShardLedger {
             records.extend(record);
         }
         let due: BTreeSet<TransferId> = match trust {
-            CrossShardFlags::Trusted => {
-                events.iter().filter(|event| steps::is_due(event)).map(|event| event.id).collect()
-            }
+            CrossShardFlags::Trusted => events
+                .iter()
+                .filter(|event| steps::pays_due_receivable(event))
+                .map(|event| event.id)
+                .collect(),
             CrossShardFlags::Untrusted => BTreeSet::new(),
         };
         self.open_clearing(proposal, &clearing)?;
@@ -112,7 +114,7 @@ impl ShardLedger {
             && self.shard.book().behaviour().rejects_cross_shard_posts_to_closed_payees()
         {
             for (index, event) in events.iter().enumerate() {
-                if event.timestamp == steps::PAYEE_CLOSED
+                if event.timestamp == steps::PAYEE_CLOSED_MARKER
                     && event.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
                 {
                     unmarked.to_mut()[index].timestamp = fen_book::Timestamp::ZERO;
@@ -177,9 +179,13 @@ impl ShardLedger {
         {
             return self.first_step(event, &requested, target);
         }
-        let stripped = if trust == CrossShardFlags::Trusted { steps::plain(event) } else { *event };
+        let stripped = if trust == CrossShardFlags::Trusted {
+            steps::without_ledger_initiated_flag(event)
+        } else {
+            *event
+        };
         let event = &stripped;
-        if !event.flags.intersects(RESOLVES_PENDING) || event.flags.has_unknown() {
+        if !event.flags.intersects(POST_OR_VOID_FLAGS) || event.flags.has_unknown() {
             return Ok((SourceStep::Plain, Some(*event)));
         }
         if self.is_payee_leg(event.pending_id) {
@@ -219,8 +225,10 @@ impl ShardLedger {
         {
             return None;
         }
-        let open =
-            self.cross_shard_transfers.get(end.pending_id).filter(|open| open.stage() == Stage::Reserved)?;
+        let open = self
+            .cross_shard_transfers
+            .get(end.pending_id)
+            .filter(|open| open.stage() == CrossShardStage::Reserved)?;
         let closes = |flag| open.transfer.flags.contains(flag);
         if closes(TransferFlags::CLOSING_DEBIT) {
             return Some(Status::DebitAccountAlreadyClosed);
@@ -239,7 +247,7 @@ impl ShardLedger {
             && !requested.flags.contains(TransferFlags::PENDING);
         // The id dates from when payer and payee were on one shard, so the book returns the result.
         if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local(requested.id)? {
-            return Ok((SourceStep::Plain, Some(steps::plain(requested))));
+            return Ok((SourceStep::Plain, Some(steps::without_ledger_initiated_flag(requested))));
         }
         if steps::payee_code_of(event).is_none() && self.needs_payee_code(requested) {
             return Ok((SourceStep::NeedsCode, None));
@@ -249,12 +257,15 @@ impl ShardLedger {
             Some(_) if self.is_too_large(requested)? => {
                 (SourceStep::Reject(Status::OverflowsCreditsPosted), None)
             }
-            Some(clearing) if has_one_record => {
-                (SourceStep::Send(target), Some(clearing::sent(&steps::plain(requested), clearing)))
+            Some(clearing) if has_one_record => (
+                SourceStep::Send(target),
+                Some(clearing::sent(&steps::without_ledger_initiated_flag(requested), clearing)),
+            ),
+            Some(clearing) => {
+                (SourceStep::Reserve(target), Some(build_source_reservation(requested, clearing)))
             }
-            Some(clearing) => (SourceStep::Reserve(target), Some(hold(requested, clearing))),
             // The book reports the validation error before it looks up the payee.
-            None => (SourceStep::Plain, Some(steps::plain(requested))),
+            None => (SourceStep::Plain, Some(steps::without_ledger_initiated_flag(requested))),
         })
     }
 
@@ -275,13 +286,13 @@ impl ShardLedger {
     fn needs_payee_code(&self, requested: &Transfer) -> bool {
         let payee = requested.credit_account_id;
         self.rule_of(requested.debit_account_id)
-            .filter(|_| !steps::is_due(requested))
+            .filter(|_| !steps::pays_due_receivable(requested))
             .is_some_and(|rule| !rule.payee_codes.is_empty() && !rule.payees.contains(&payee))
     }
 
     /// Returns whether a transfer is waiting for its target shard's decision.
     fn is_awaiting_decision(&self, id: TransferId) -> bool {
-        self.cross_shard_transfers.get(id).is_some_and(|open| open.stage() == Stage::Out)
+        self.cross_shard_transfers.get(id).is_some_and(|open| open.stage() == CrossShardStage::Out)
     }
 
     /// Returns whether a transfer exists and did not cross shards.
@@ -353,11 +364,12 @@ impl ShardLedger {
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, Disposition)> {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
-            let existing = steps::plain(&open.transfer);
+            let existing = steps::without_ledger_initiated_flag(&open.transfer);
             let existing =
                 Transfer { flags: existing.flags.without(TransferFlags::TO_OTHER_SHARD), ..existing };
-            let status = fen_book::first_difference(&steps::plain(requested), &existing);
-            let state = if status.is_none() && open.stage() == Stage::Out {
+            let status =
+                fen_book::first_difference(&steps::without_ledger_initiated_flag(requested), &existing);
+            let state = if status.is_none() && open.stage() == CrossShardStage::Out {
                 Disposition::AlreadyInFlight
             } else {
                 Disposition::Final
@@ -368,7 +380,10 @@ impl ShardLedger {
             record.flags.contains(TransferFlags::PENDING) && is_clearing(record.credit_account_id)
         });
         Ok(record.map_or((outcome, Disposition::Final), |record| {
-            match fen_book::first_difference(&hold(requested, record.credit_account_id), &record) {
+            match fen_book::first_difference(
+                &build_source_reservation(requested, record.credit_account_id),
+                &record,
+            ) {
                 None => (Outcome { timestamp: record.timestamp, status: Status::Exists }, Disposition::Known),
                 Some(status) => (Outcome { status, ..outcome }, Disposition::Final),
             }
@@ -389,8 +404,10 @@ impl ShardLedger {
             let hold =
                 self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?;
             let (amount, timestamp) = (hold.amount, hold.timestamp);
-            self.cross_shard_transfers
-                .insert(CrossShardTransfer::out(Transfer { amount, timestamp, ..*requested }, target));
+            self.cross_shard_transfers.insert(CrossShardTransfer::new_reserved(
+                Transfer { amount, timestamp, ..*requested },
+                target,
+            ));
             return Ok((outcome, Disposition::InFlight));
         }
         let outcome = self.match_moved_payee(requested, outcome)?;
@@ -401,7 +418,7 @@ impl ShardLedger {
             None => (outcome, Disposition::Known),
             Some(open) => match fen_book::first_difference(requested, &open.transfer) {
                 Some(status) => (Outcome { status, ..outcome }, Disposition::Final),
-                None if open.stage() == Stage::Out => (outcome, Disposition::AlreadyInFlight),
+                None if open.stage() == CrossShardStage::Out => (outcome, Disposition::AlreadyInFlight),
                 None => (outcome, Disposition::Final),
             },
         })
@@ -419,7 +436,10 @@ impl ShardLedger {
         }
         let record = self.find(requested.id)?.filter(|record| is_clearing(record.credit_account_id));
         Ok(record.map_or(outcome, |record| {
-            match fen_book::first_difference(&hold(requested, record.credit_account_id), &record) {
+            match fen_book::first_difference(
+                &build_source_reservation(requested, record.credit_account_id),
+                &record,
+            ) {
                 None => Outcome { timestamp: record.timestamp, status: Status::Exists },
                 Some(status) => Outcome { status, ..outcome },
             }
@@ -436,7 +456,7 @@ impl ShardLedger {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
             let record =
                 self.find(end.id)?.ok_or_else(|| invalid_entry("a post or void must have a record"))?;
-            let stage = if posts { Stage::Posting } else { Stage::Voiding };
+            let stage = if posts { CrossShardStage::Posting } else { CrossShardStage::Voiding };
             let amount = if posts { record.amount } else { Amount::ZERO };
             self.cross_shard_transfers.advance(end.pending_id, stage, amount);
             return Ok((outcome, Disposition::InFlight));
@@ -462,14 +482,14 @@ impl ShardLedger {
             Command::CreateTransfersWithBalances(events) => {
                 let hide = |event: &Transfer| Transfer { pending_id: hidden(event.pending_id), ..*event };
                 let events: Vec<Transfer> = events.iter().map(hide).collect();
-                self.post(proposal, &Command::CreateTransfersWithBalances(&events))?
+                self.timestamp_and_apply(proposal, &Command::CreateTransfersWithBalances(&events))?
             }
             Command::EndChains(ends) => {
                 let mut ends = ends.to_vec();
                 for end in &mut ends {
                     end.pending_id = hidden(end.pending_id);
                 }
-                self.post(proposal, &Command::EndChains(&ends))?
+                self.timestamp_and_apply(proposal, &Command::EndChains(&ends))?
             }
             Command::CreateAccounts(_)
             | Command::CreateTransfers(_)
@@ -503,17 +523,20 @@ fn without_journal_flags(event: &Transfer) -> Transfer {
 /// the payee is passed on unchanged for rejection.
 fn is_well_formed(requested: &Transfer) -> bool {
     let closing = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
-    let unsupported_flags = TransferFlags::LINKED.with(TransferFlags::IMPORTED).with(RESOLVES_PENDING);
+    let unsupported_flags = TransferFlags::LINKED.with(TransferFlags::IMPORTED).with(POST_OR_VOID_FLAGS);
     let reserves = requested.flags.contains(TransferFlags::PENDING);
-    !steps::plain(requested).flags.has_unknown()
+    !steps::without_ledger_initiated_flag(requested).flags.has_unknown()
         && !requested.flags.intersects(unsupported_flags)
         && requested.pending_id.is_zero()
         && (reserves || (requested.timeout.is_zero() && !requested.flags.intersects(closing)))
 }
 
 /// Builds the reservation on the source shard. Flags that concern the payee's account belong to the leg.
-pub(super) fn hold(requested: &Transfer, clearing: AccountId) -> Transfer {
+pub(super) fn build_source_reservation(requested: &Transfer, clearing: AccountId) -> Transfer {
     let payee_flags = TransferFlags::BALANCING_CREDIT.with(TransferFlags::CLOSING_CREDIT);
-    let flags = steps::plain(requested).flags.without(payee_flags).with(TransferFlags::PENDING);
+    let flags = steps::without_ledger_initiated_flag(requested)
+        .flags
+        .without(payee_flags)
+        .with(TransferFlags::PENDING);
     Transfer { credit_account_id: clearing, flags, ..*requested }
 }

@@ -13,7 +13,9 @@
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
-use crate::shard::slot_ownership::{Epoch, ExcludedBalances, Leaving, ShardSplit, SlotOwnership};
+use crate::shard::slot_ownership::{
+    DepartingCustomers, ExcludedBalances, ReportingEpoch, ShardHistoryStart, SlotOwnership,
+};
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
@@ -29,17 +31,17 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The command kind numbers.
 pub mod kind {
     /// On the parent: releases the customers that will move to the other shard.
-    pub const RELEASE: u16 = 272;
+    pub const SPLIT_RELEASE_KIND: u16 = 272;
     /// On the child: starts serving those customers.
-    pub const TAKE_OVER: u16 = 273;
+    pub const SPLIT_TAKE_OVER_KIND: u16 = 273;
     /// On the parent: stops serving those customers.
-    pub const CLOSE: u16 = 274;
+    pub const SPLIT_CLOSE_KIND: u16 = 274;
     /// On the parent: resumes normal operation, now that all nodes know the child.
-    pub const RESUME: u16 = 275;
+    pub const SPLIT_RESUME_KIND: u16 = 275;
 
     /// Returns whether a command kind is one of these.
     pub fn is_split_command(number: u16) -> bool {
-        (RELEASE..=RESUME).contains(&number)
+        (SPLIT_RELEASE_KIND..=SPLIT_RESUME_KIND).contains(&number)
     }
 }
 
@@ -63,7 +65,7 @@ impl SplitCommand {
     }
 }
 
-const CLOSING: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
+const CLOSING_FLAGS: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
 
 impl ShardLedger {
     /// Turns this ledger into the initial copy for another shard.
@@ -78,9 +80,9 @@ impl ShardLedger {
         let command = SplitCommand::read_from_bytes(body)
             .map_err(|_| invalid_entry("invalid size of a shard split command"))?;
         match number {
-            kind::RELEASE => self.release_slots(proposal, &command),
-            kind::TAKE_OVER => self.take_over(proposal),
-            kind::CLOSE => self.close(proposal, command.other),
+            kind::SPLIT_RELEASE_KIND => self.release_slots(proposal, &command),
+            kind::SPLIT_TAKE_OVER_KIND => self.take_over(proposal),
+            kind::SPLIT_CLOSE_KIND => self.stop_serving_moved_customers(proposal, command.other),
             _resume => {
                 if let Some(slot_ownership) = &mut self.slot_ownership {
                     slot_ownership.leaving.take_if(|leaving| leaving.to == command.other);
@@ -112,7 +114,7 @@ impl ShardLedger {
             return Ok(());
         }
         self.carry_over(proposal, command)?;
-        let leaving = Some(Leaving { to: command.other, slots: command.moving, is_closed: false });
+        let leaving = Some(DepartingCustomers { to: command.other, slots: command.moving, is_closed: false });
         self.slot_ownership = Some(SlotOwnership { leaving, ..slot_ownership });
         self.apply_slot_ownership();
         Ok(())
@@ -166,14 +168,14 @@ impl ShardLedger {
             clearing.add(account, transfer.ledger);
             let requested = Transfer {
                 id: step_id(transfer.id, Step::Hold),
-                flags: TransferFlags::PENDING.with(transfer.flags.only(CLOSING)),
+                flags: TransferFlags::PENDING.with(transfer.flags.only(CLOSING_FLAGS)),
                 timeout: self.time_left(*expires_at),
                 timestamp: Timestamp::ZERO,
                 ..*transfer
             };
             carried.push((
-                super::source::hold(&requested, account),
-                CrossShardTransfer::out(requested, target).with_source(source),
+                super::source::build_source_reservation(&requested, account),
+                CrossShardTransfer::new_reserved(requested, target).with_source(source),
             ));
         }
         self.open_clearing(proposal, &clearing)?;
@@ -182,7 +184,7 @@ impl ShardLedger {
         let held = carried.into_iter().zip(holds).filter(|(_, status)| *status == Status::Created);
         let held: Vec<(Transfer, CrossShardTransfer)> = held.map(|(carried, _)| carried).collect();
         let leg = |(hold, cross_shard): &(Transfer, CrossShardTransfer)| {
-            super::target::leg(&cross_shard.transfer, hold.credit_account_id)
+            super::target::build_target_leg(&cross_shard.transfer, hold.credit_account_id)
         };
         let legs: Vec<Transfer> = held.iter().map(leg).collect();
         let legs = self.post_carried_over(proposal, &legs, &BTreeMap::new())?;
@@ -265,7 +267,7 @@ impl ShardLedger {
         self.burn_moved_ids(proposal, &contested)?;
         let since = self.split_timestamp(proposal)?;
         let book = self.shard.book();
-        let shard_split = ShardSplit {
+        let shard_split = ShardHistoryStart {
             records: book.tail().next_number().get(),
             accounts: book.accounts().len() as u64,
             last_stamp: book.tail().last_transfer_timestamp().get(),
@@ -273,7 +275,7 @@ impl ShardLedger {
         };
         let excluded_balances =
             self.excluded_balances(&served, |account| (account.debits_posted, account.credits_posted));
-        let epochs = vec![Epoch { since, served, apart: excluded_balances }];
+        let epochs = vec![ReportingEpoch { since, served, apart: excluded_balances }];
         let parted_from = 0;
         let (shard, leaving, shard_split) = (self.number, None, Some(shard_split));
         self.slot_ownership =
@@ -285,7 +287,7 @@ impl ShardLedger {
     /// Returns an unused timestamp that separates the events before the split from those after it.
     fn split_timestamp(&mut self, proposal: u64) -> io::Result<u64> {
         let next = self.shard.book().clock().get() + 1;
-        self.post(proposal.max(next), &Command::Pulse)?;
+        self.timestamp_and_apply(proposal.max(next), &Command::Pulse)?;
         Ok(self.shard.book().clock().get())
     }
 
@@ -338,7 +340,7 @@ impl ShardLedger {
         Ok(())
     }
 
-    fn close(&mut self, proposal: u64, to: u32) -> io::Result<()> {
+    fn stop_serving_moved_customers(&mut self, proposal: u64, to: u32) -> io::Result<()> {
         let Some(slot_ownership) =
             self.slot_ownership.clone().filter(|slot_ownership| slot_ownership.shard == self.number)
         else {
@@ -364,8 +366,8 @@ impl ShardLedger {
             (Amount::new(debits), Amount::new(credits))
         });
         let mut epochs = slot_ownership.epochs;
-        epochs.push(Epoch { since, served, apart: excluded_balances });
-        let leaving = Some(Leaving { is_closed: true, ..leaving });
+        epochs.push(ReportingEpoch { since, served, apart: excluded_balances });
+        let leaving = Some(DepartingCustomers { is_closed: true, ..leaving });
         self.slot_ownership = Some(SlotOwnership { served, leaving, epochs, ..slot_ownership });
         self.apply_slot_ownership();
         Ok(())

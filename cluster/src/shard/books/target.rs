@@ -34,16 +34,16 @@ impl ShardLedger {
             let has_one_record = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
             has_arrivals |= has_one_record;
             let leg = if has_one_record {
-                clearing::arriving(&steps::plain(transfer), account)
+                clearing::arriving(&steps::without_ledger_initiated_flag(transfer), account)
             } else {
-                leg(transfer, account)
+                build_target_leg(transfer, account)
             };
             #[cfg(feature = "planted")]
             let leg = inject_bugs(leg, proposal);
             legs.push(leg);
         }
         self.open_clearing(proposal, &clearing)?;
-        let due = requested.iter().zip(&legs).filter(|(transfer, _)| steps::is_due(transfer));
+        let due = requested.iter().zip(&legs).filter(|(transfer, _)| steps::pays_due_receivable(transfer));
         let due = due.map(|(_, leg)| leg.id).collect();
         // Other legs keep their original id, which already identifies what they reverse.
         let renamed_legs = legs.iter().zip(requested).filter(|(leg, transfer)| leg.id != transfer.id);
@@ -87,7 +87,7 @@ impl ShardLedger {
         }
         if !aborted.is_empty() {
             self.shard.set_payment_steps(aborted);
-            self.post(proposal, &Command::Pulse)?;
+            self.timestamp_and_apply(proposal, &Command::Pulse)?;
         }
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for transfer in requested {
@@ -145,7 +145,7 @@ impl ShardLedger {
         for id in contested {
             if self.cross_shard_transfers.get(*id).is_none() {
                 self.shard.set_payment_steps(BTreeMap::from([(*id, PaymentStep::GivenUp)]));
-                self.post(proposal, &Command::Pulse)?;
+                self.timestamp_and_apply(proposal, &Command::Pulse)?;
             }
         }
         Ok(())
@@ -198,12 +198,12 @@ fn stored_rejection(marker: &Transfer) -> Status {
 }
 
 /// Builds the leg on the target shard. It never expires by itself, because the source decides.
-pub(super) fn leg(requested: &Transfer, clearing: AccountId) -> Transfer {
+pub(super) fn build_target_leg(requested: &Transfer, clearing: AccountId) -> Transfer {
     let payer_flags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::CLOSING_DEBIT);
     Transfer {
         id: step_id(requested.id, Step::Leg),
         debit_account_id: clearing,
-        flags: steps::plain(requested).flags.without(payer_flags),
+        flags: steps::without_ledger_initiated_flag(requested).flags.without(payer_flags),
         timeout: fen_book::TimeoutSeconds::ZERO,
         timestamp: Timestamp::ZERO,
         ..*requested

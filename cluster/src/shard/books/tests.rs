@@ -10,7 +10,7 @@ mod operations;
 use super::split_command::{SplitCommand, kind as split_order};
 use super::*;
 use crate::shard::cross_shard_transfer::steps::{Disposition, LegEnd, kind};
-use crate::shard::cross_shard_transfer::table::Stage;
+use crate::shard::cross_shard_transfer::table::CrossShardStage;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
 use fen_book::home::{Slots, owning_slot};
@@ -30,7 +30,7 @@ use std::sync::Arc;
 const CNY: LedgerCode = LedgerCode::new(156);
 const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 /// One of the bank's own accounts that must not be overdrawn.
-const POOL: AccountId = AccountId::new((u64::MAX as u128) << 64 | 2);
+const NO_OVERDRAFT_BANK_ACCOUNT: AccountId = AccountId::new((u64::MAX as u128) << 64 | 2);
 const SECOND: u64 = 1_000_000_000;
 const CUSTOMERS: u128 = 12;
 const PRODUCT: u128 = 7;
@@ -40,7 +40,7 @@ fn customer(number: u128) -> AccountId {
 }
 
 /// Returns the shard number for an index.
-fn number(index: usize) -> u32 {
+fn shard_number(index: usize) -> u32 {
     u32::try_from(index + 1).unwrap()
 }
 
@@ -72,7 +72,7 @@ fn shard_on(disk: &Arc<dyn Disk>, dir: &str) -> (PageStore, Arc<Journal>) {
 }
 
 /// Makes the copy that a replica of the child starts from.
-fn copy(books: &mut ShardLedger, number: u32) -> ShardLedger {
+fn copy_for_child_shard(books: &mut ShardLedger, number: u32) -> ShardLedger {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let (mut store, journal) = shard_on(&disk, "copy");
     let (header, mut pages) = books.shard_mut().freeze(SegmentNumber::FIRST);
@@ -116,13 +116,13 @@ impl Bank {
         let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
         let account =
             |id, flags| Account { id, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
-        let mut accounts = vec![account(BANK, AccountFlags::NONE), account(POOL, flags)];
+        let mut accounts = vec![account(BANK, AccountFlags::NONE), account(NO_OVERDRAFT_BANK_ACCOUNT, flags)];
         accounts.extend((0..CUSTOMERS).map(|number| account(customer(number), flags)));
         bank.apply(0, book_kind::CREATE_ACCOUNTS, accounts.as_bytes());
         for number in 0..CUSTOMERS {
             assert_eq!(bank.pay(pay(100 + number, BANK, customer(number), 100_000)), Status::Created);
         }
-        assert_eq!(bank.pay(pay(200, BANK, POOL, 500)), Status::Created);
+        assert_eq!(bank.pay(pay(200, BANK, NO_OVERDRAFT_BANK_ACCOUNT, 500)), Status::Created);
         bank
     }
 
@@ -133,7 +133,7 @@ impl Bank {
     }
 
     /// Returns the index of the shard that serves a customer.
-    fn home(&self, account: AccountId) -> usize {
+    fn home_shard_index(&self, account: AccountId) -> usize {
         usize::from(self.shards.len() > 1 && moving_slots().holds(account))
     }
 
@@ -141,14 +141,14 @@ impl Bank {
     fn pay(&mut self, event: Transfer) -> Status {
         let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
         let shard = usize::from(self.shards.len() > 1 && moving_slots().has(owning_slot(&original).unwrap()));
-        let payee = self.home(original.credit_account_id);
+        let payee = self.home_shard_index(original.credit_account_id);
         let is_customer =
             fen_book::home::home(original.credit_account_id) != fen_book::home::Home::Everywhere;
         let is_cross_shard = event.pending_id.is_zero() && is_customer && payee != shard;
-        let sent = if is_cross_shard { steps::mark_cross_shard(&event, number(payee)) } else { event };
+        let sent = if is_cross_shard { steps::mark_cross_shard(&event, shard_number(payee)) } else { event };
         self.submitted.entry(event.id).or_insert(event);
-        let response = self.apply(shard, kind::OUT, sent.as_bytes());
-        let (result, state) = steps::results(&response).unwrap()[0];
+        let response = self.apply(shard, kind::RESERVE_ON_SOURCE, sent.as_bytes());
+        let (result, state) = steps::decode_step_results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
         let decided = self.settle();
         match state {
@@ -168,25 +168,29 @@ impl Bank {
         let mut decided = BTreeMap::new();
         for source in (0..self.shards.len()).cycle().take(2 * self.shards.len()) {
             while let Some((_, open)) = self.shards[source].due_after(0, 1).first().copied() {
-                let pair = (open.source(number(source)), open.target);
-                let target = self.home(open.transfer.credit_account_id);
+                let pair = (open.source(shard_number(source)), open.target);
+                let target = self.home_shard_index(open.transfer.credit_account_id);
                 let id = open.transfer.id;
-                if open.stage() == Stage::Out {
-                    let decisions = self.apply(target, kind::IN, &steps::encode_step(pair, &[open.transfer]));
-                    let response = self.apply(source, kind::DECIDE, &decisions);
-                    let status = steps::results(&response).unwrap()[0].0.status;
+                if open.stage() == CrossShardStage::Out {
+                    let decisions = self.apply(
+                        target,
+                        kind::APPLY_LEG_ON_TARGET,
+                        &steps::encode_step(pair, &[open.transfer]),
+                    );
+                    let response = self.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
+                    let status = steps::decode_step_results(&response).unwrap()[0].0.status;
                     decided.insert(id, Status::from_number(status).unwrap());
                     continue;
                 }
-                let is_post = open.stage() == Stage::Posting;
+                let is_post = open.stage() == CrossShardStage::Posting;
                 let end = if is_post { LegEnd::post(id, open.posted) } else { LegEnd::void(id) };
-                let response = self.apply(target, kind::END, &steps::encode_step(pair, &[end]));
+                let response = self.apply(target, kind::END_LEG_ON_TARGET, &steps::encode_step(pair, &[end]));
                 assert_eq!(
                     records::unpack_results(&response).unwrap()[0].status,
                     0,
                     "the leg can be posted or voided"
                 );
-                self.apply(source, kind::ENDED, id.as_bytes());
+                self.apply(source, kind::RECORD_LEG_END_ON_SOURCE, id.as_bytes());
             }
         }
         decided
@@ -205,7 +209,7 @@ impl Bank {
             panic!("not a loan command: {json}")
         };
         let shards = customer_number.map_or(0..self.shards.len(), |customer_number| {
-            let home = self.home(customer(customer_number));
+            let home = self.home_shard_index(customer(customer_number));
             home..home + 1
         });
         shards.map(|shard| self.apply(shard, book_kind::LOANS, &body.encode())).collect()
@@ -229,7 +233,7 @@ impl Bank {
         self.loans(None, r#"{"op":"day_end","through":"2026-01-20"}"#);
     }
 
-    fn sum(&self, account: AccountId) -> [u128; 4] {
+    fn sum_balances_across_shards(&self, account: AccountId) -> [u128; 4] {
         let mut sum = [0; 4];
         for account in
             self.shards.iter().flat_map(ShardLedger::accounts).filter(|candidate| candidate.id == account)
@@ -256,22 +260,24 @@ impl Bank {
     /// Moves the second half of the customers to a new shard, running `between_steps` between the steps.
     fn split_shard(&mut self, mut between_steps: impl FnMut(&mut Self)) {
         let command = SplitCommand::new(2, staying_slots(), moving_slots());
-        self.apply(0, split_order::RELEASE, command.as_bytes());
+        self.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
         between_steps(self);
-        let mut child = copy(&mut self.shards[0], 2);
-        let early = child.apply(self.now, kind::OUT, &[]).unwrap();
+        let mut child = copy_for_child_shard(&mut self.shards[0], 2);
+        let early = child.apply(self.now, kind::RESERVE_ON_SOURCE, &[]).unwrap();
         assert_eq!(&early[..], WRONG_SHARD, "a copy accepts nothing before it has taken over");
         between_steps(self);
         let to_child = SplitCommand::new(1, staying_slots(), moving_slots());
         for _attempt in 0..2 {
-            child.apply_split_command(self.now, split_order::TAKE_OVER, to_child.as_bytes()).unwrap();
-            self.apply(0, split_order::CLOSE, command.as_bytes());
+            child
+                .apply_split_command(self.now, split_order::SPLIT_TAKE_OVER_KIND, to_child.as_bytes())
+                .unwrap();
+            self.apply(0, split_order::SPLIT_CLOSE_KIND, command.as_bytes());
         }
         self.shards.push(child);
-        self.apply(0, split_order::RESUME, command.as_bytes());
+        self.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
         // A late command from a completed split changes nothing.
         let before = self.shards[0].digest();
-        self.apply(0, split_order::RELEASE, command.as_bytes());
+        self.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
         assert_eq!(self.shards[0].digest(), before);
     }
 }
@@ -292,7 +298,7 @@ fn reserve(timeout: u32, transfer: Transfer) -> Transfer {
     Transfer { flags: TransferFlags::PENDING, timeout: TimeoutSeconds::new(timeout), ..transfer }
 }
 
-fn end(id: u128, pending: u128, amount: Option<u128>) -> Transfer {
+fn post_or_void(id: u128, pending: u128, amount: Option<u128>) -> Transfer {
     let flags = match amount {
         Some(_) => TransferFlags::POST_PENDING_TRANSFER,
         None => TransferFlags::VOID_PENDING_TRANSFER,
@@ -316,9 +322,13 @@ fn assert_same_result(unsplit: &mut Bank, split: &mut Bank, event: Transfer) {
 
 fn assert_same_state(unsplit: &Bank, split: &Bank) {
     for number in 0..CUSTOMERS {
-        assert_eq!(split.sum(customer(number)), unsplit.sum(customer(number)), "customer {number}");
+        assert_eq!(
+            split.sum_balances_across_shards(customer(number)),
+            unsplit.sum_balances_across_shards(customer(number)),
+            "customer {number}"
+        );
         let view = |bank: &Bank| {
-            let book = bank.shards[bank.home(customer(number))].shard().book();
+            let book = bank.shards[bank.home_shard_index(customer(number))].shard().book();
             let view = book.loans().view(900 + number, book.accounts());
             // Ignore the effects: the ids of automatic collections depend on the time.
             view.map(|view| fen_ledger::LoanView { effects: Vec::new(), ..view })
@@ -326,11 +336,12 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
         assert!(view(unsplit).is_some());
         assert_eq!(view(split), view(unsplit), "the loan of customer {number}");
     }
-    assert_eq!(split.sum(BANK), unsplit.sum(BANK));
+    assert_eq!(split.sum_balances_across_shards(BANK), unsplit.sum_balances_across_shards(BANK));
     for role in Role::ALL {
         let account = control_account(PRODUCT, *role);
         let balance = |bank: &Bank| {
-            let [_, debits, _, credits] = bank.sum(account).map(|sum| i128::try_from(sum).unwrap());
+            let [_, debits, _, credits] =
+                bank.sum_balances_across_shards(account).map(|sum| i128::try_from(sum).unwrap());
             debits - credits
         };
         let tolerance = i128::from([Role::InterestAccrued, Role::InterestIncome].contains(role));
@@ -379,8 +390,8 @@ fn split_shards_match_an_unsplit_ledger() {
     let mut id = 10_000;
     split.split_shard(|bank| {
         id += 10;
-        for event in [pay(id, f, s, 1), pay(id, f, BANK, 1), pay(id, s, f, 1), end(id, 1, None)] {
-            let response = bank.apply(0, kind::OUT, event.as_bytes());
+        for event in [pay(id, f, s, 1), pay(id, f, BANK, 1), pay(id, s, f, 1), post_or_void(id, 1, None)] {
+            let response = bank.apply(0, kind::RESERVE_ON_SOURCE, event.as_bytes());
             assert_eq!(&response[..], WRONG_SHARD, "moving customers must wait: {event:?}");
         }
         assert_eq!(&bank.loans(Some(moves[0]), &repay(id, moves[0], 5))[0][..], WRONG_SHARD);
@@ -394,13 +405,13 @@ fn split_shards_match_an_unsplit_ledger() {
         assert_same_result(&mut unsplit, &mut split, event);
     }
     let ends = [
-        end(21, 1, Some(7)),
-        end(22, 2, Some(20)),
-        end(25, 5, Some(50)),
-        end(26, 6, None),
-        end(28, 8, Some(80)),
-        end(29, 9, None),
-        end(30, 10, None),
+        post_or_void(21, 1, Some(7)),
+        post_or_void(22, 2, Some(20)),
+        post_or_void(25, 5, Some(50)),
+        post_or_void(26, 6, None),
+        post_or_void(28, 8, Some(80)),
+        post_or_void(29, 9, None),
+        post_or_void(30, 10, None),
     ];
     for event in ends.into_iter().chain(ends) {
         assert_same_result(&mut unsplit, &mut split, event);
@@ -413,7 +424,7 @@ fn split_shards_match_an_unsplit_ledger() {
     assert_same_state(&unsplit, &split);
     unsplit.advance_seconds(60);
     split.advance_seconds(60);
-    assert_same_result(&mut unsplit, &mut split, end(51, 7, Some(70)));
+    assert_same_result(&mut unsplit, &mut split, post_or_void(51, 7, Some(70)));
     assert_same_state(&unsplit, &split);
 
     // Loans are repaid on their new shards, days are closed on both, and further borrowers are added.
@@ -430,8 +441,8 @@ fn split_shards_match_an_unsplit_ledger() {
         assert_same_state(&unsplit, &split);
     }
     // The child cannot spend the parent's share of a pool a second time.
-    assert_eq!(split.pay(pay(61, POOL, f, 400)), Status::ExceedsCredits);
-    assert_eq!(split.pay(pay(62, POOL, s, 400)), Status::Created);
+    assert_eq!(split.pay(pay(61, NO_OVERDRAFT_BANK_ACCOUNT, f, 400)), Status::ExceedsCredits);
+    assert_eq!(split.pay(pay(62, NO_OVERDRAFT_BANK_ACCOUNT, s, 400)), Status::Created);
 }
 
 #[test]
@@ -448,11 +459,14 @@ fn aborted_split_leaves_customers_on_the_parent() {
         assert_same_result(&mut unsplit, &mut split, event);
     }
     let command = SplitCommand::new(2, staying_slots(), moving_slots());
-    split.apply(0, split_order::RELEASE, command.as_bytes());
-    split.apply(0, split_order::RESUME, command.as_bytes());
-    for event in
-        reserved.into_iter().chain([pay(4, f, s, 1), pay(5, s, f, 2), end(6, 1, Some(4)), end(7, 3, None)])
-    {
+    split.apply(0, split_order::SPLIT_RELEASE_KIND, command.as_bytes());
+    split.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
+    for event in reserved.into_iter().chain([
+        pay(4, f, s, 1),
+        pay(5, s, f, 2),
+        post_or_void(6, 1, Some(4)),
+        post_or_void(7, 3, None),
+    ]) {
         assert_same_result(&mut unsplit, &mut split, event);
     }
     unsplit.advance_seconds(60);
@@ -481,21 +495,24 @@ fn reservation_expiring_during_split_is_released_on_both_shards() {
                 .iter()
                 .all(|shard| shard.cross_shard_transfers().is_empty() && shard.next_expiry().is_none())
         );
-        assert_eq!([bank.sum(payer), bank.sum(payee)], [[0, 0, 0, 100_000]; 2]);
+        assert_eq!(
+            [bank.sum_balances_across_shards(payer), bank.sum_balances_across_shards(payee)],
+            [[0, 0, 0, 100_000]; 2]
+        );
     }
 }
 
 #[test]
 fn timestamps_that_ran_ahead_converge_monotonically() {
     let mut bank = Bank::new();
-    bank.apply(0, kind::BEHAVE, &time::SINCE.to_le_bytes());
+    bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &time::CLOCK_SLEW_BEHAVIOUR_MIN.to_le_bytes());
     let clock = |bank: &Bank| bank.shards[0].shard().book().clock().get();
     bank.advance_seconds(1);
     let started = bank.now;
     // A node whose clock is an hour ahead is briefly the leader.
     bank.advance_seconds(3_600);
     bank.now = started;
-    let held = |bank: &Bank| bank.sum(customer(1))[2];
+    let held = |bank: &Bank| bank.sum_balances_across_shards(customer(1))[2];
     assert_eq!(bank.pay(reserve(5, pay(900, BANK, customer(1), 10))), Status::Created);
     assert_eq!(held(&bank), 10);
     let mut last = clock(&bank);

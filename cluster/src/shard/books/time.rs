@@ -15,7 +15,7 @@
 
 /// The first behaviour version with this rule. Previously, ledger time stopped until the leaders' clocks
 /// caught up.
-pub(super) const SINCE: u16 = 2;
+pub(super) const CLOCK_SLEW_BEHAVIOUR_MIN: u16 = 2;
 
 /// The first behaviour version whose ledger digest excludes the time. All replicas must use the same rule, or
 /// their digests differ.

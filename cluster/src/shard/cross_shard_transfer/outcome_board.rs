@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 /// The event that a listener waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Milestone {
+pub enum TransferMilestone {
     /// The target's decision and the source's resulting status.
     Decision,
     /// The end of a pending leg.
@@ -43,7 +43,7 @@ struct OutcomeInbox {
 #[derive(Clone, Copy)]
 struct AwaitedMilestone {
     id: TransferId,
-    milestone: Milestone,
+    milestone: TransferMilestone,
     /// The listener's unique number, or zero if the row is free.
     listener: u64,
     position: usize,
@@ -110,7 +110,7 @@ impl WaitingListeners {
     }
 
     /// Returns the first row that waits for this event.
-    fn first(&self, id: TransferId, milestone: Milestone) -> Option<RowNumber> {
+    fn first(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
         let is_match = |row| {
             let awaited = RowNumber::new(row).map(|row| &self.rows[index_of(row)]);
             awaited.is_some_and(|awaited| awaited.id == id && awaited.milestone == milestone)
@@ -119,7 +119,7 @@ impl WaitingListeners {
     }
 
     /// Removes and returns one row that waits for this event, if any.
-    fn take(&mut self, id: TransferId, milestone: Milestone) -> Option<AwaitedMilestone> {
+    fn take(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<AwaitedMilestone> {
         self.first(id, milestone).map(|row| self.remove(row))
     }
 
@@ -132,7 +132,7 @@ impl WaitingListeners {
 
 /// Shared state between a shard's state machine and its node's tasks. See the module documentation.
 #[derive(Default)]
-pub struct OutcomeBoard {
+pub struct CrossShardOutcomeBoard {
     open: AtomicUsize,
     last_sequence: AtomicU64,
     /// The target shards to which no new transfer is admitted.
@@ -145,7 +145,7 @@ fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl OutcomeBoard {
+impl CrossShardOutcomeBoard {
     /// Publishes the state of the machine's cross-shard transfers.
     pub fn publish(&self, table: &CrossShardTable) {
         self.open.store(table.len(), Ordering::Relaxed);
@@ -169,23 +169,23 @@ impl OutcomeBoard {
     }
 
     /// Returns the number of open cross-shard transfers.
-    pub fn open(&self) -> usize {
+    pub fn open_transfer_count(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
 
     /// Waits until a cross-shard transfer is ready for its next step.
-    pub async fn work(&self) {
+    pub async fn wait_for_due_step(&self) {
         self.work.notified().await;
     }
 
     /// Registers a listener that is notified when this node settles any of these events.
-    pub fn listen(&self, milestones: &[(TransferId, Milestone)]) -> OutcomeListener {
+    pub fn listen(&self, milestones: &[(TransferId, TransferMilestone)]) -> OutcomeListener {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting);
         waiting.last_number += 1;
         let number = waiting.last_number;
         waiting.inboxes.insert(number, inbox.clone());
-        let register = |(position, (id, milestone)): (usize, &(TransferId, Milestone))| {
+        let register = |(position, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
             let (previous, next) = (None, None);
             waiting.insert(AwaitedMilestone {
                 id: *id,
@@ -201,7 +201,7 @@ impl OutcomeBoard {
     }
 
     /// Delivers results to all listeners that wait for them.
-    pub fn deliver(&self, results: Vec<(Milestone, TransferId, PackedResult)>) {
+    pub fn deliver(&self, results: Vec<(TransferMilestone, TransferId, PackedResult)>) {
         if results.is_empty() {
             return;
         }
@@ -278,20 +278,23 @@ mod tests {
 
     #[test]
     fn results_reach_exactly_their_listeners() {
-        let (board, id) = (OutcomeBoard::default(), TransferId::new);
-        let decision = |number| (id(number), Milestone::Decision);
-        let first = board.listen(&[decision(1), decision(2), (id(2), Milestone::End), decision(1)]);
+        let (board, id) = (CrossShardOutcomeBoard::default(), TransferId::new);
+        let decision = |number| (id(number), TransferMilestone::Decision);
+        let first = board.listen(&[decision(1), decision(2), (id(2), TransferMilestone::End), decision(1)]);
         let second = board.listen(&[decision(2), decision(3)]);
-        board.deliver(vec![(Milestone::Decision, id(2), result(7)), (Milestone::Decision, id(9), result(8))]);
+        board.deliver(vec![
+            (TransferMilestone::Decision, id(2), result(7)),
+            (TransferMilestone::Decision, id(9), result(8)),
+        ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
         let third = board.listen(&[decision(2), decision(1)]);
         drop(first);
         let deliver_one =
             |milestone, number, status| board.deliver(vec![(milestone, id(number), result(status))]);
-        deliver_one(Milestone::Decision, 1, 5);
-        deliver_one(Milestone::End, 2, 6);
-        deliver_one(Milestone::Decision, 2, 0);
+        deliver_one(TransferMilestone::Decision, 1, 5);
+        deliver_one(TransferMilestone::End, 2, 6);
+        deliver_one(TransferMilestone::Decision, 2, 0);
         assert_eq!((received_outcomes(&second), received_outcomes(&third)), (vec![], vec![(1, 5), (0, 0)]));
         drop((second, third));
         let waiting = lock_ignoring_poison(&board.waiting);
@@ -300,15 +303,18 @@ mod tests {
 
     #[test]
     fn listeners_for_one_event_share_an_index_slot() {
-        let (board, hold) = (OutcomeBoard::default(), TransferId::new(5));
-        let milestones = vec![(hold, Milestone::Decision); 8_189];
+        let (board, hold) = (CrossShardOutcomeBoard::default(), TransferId::new(5));
+        let milestones = vec![(hold, TransferMilestone::Decision); 8_189];
         let listeners =
             [board.listen(&milestones), board.listen(&milestones[..3]), board.listen(&milestones)];
         assert_eq!(lock_ignoring_poison(&board.waiting).index.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
-        board.deliver(vec![(Milestone::End, hold, result(1)), (Milestone::Decision, hold, result(7))]);
+        board.deliver(vec![
+            (TransferMilestone::End, hold, result(1)),
+            (TransferMilestone::Decision, hold, result(7)),
+        ]);
         let sorted_results = |listener| {
             let mut results = received_outcomes(listener);
             results.sort_unstable();

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 /// The number of an anonymous requester.
-pub const ANONYMOUS: u32 = 0;
+pub const ANONYMOUS_REQUESTER_NUMBER: u32 = 0;
 
 /// Interned requester names, which are part of the shard's replicated state. See the module documentation.
 #[derive(Default)]
@@ -28,7 +28,7 @@ impl RequesterNames {
     /// Returns the number of a name, assigning one if the name is new.
     pub fn intern(&mut self, name: &str) -> u32 {
         if name.is_empty() {
-            return ANONYMOUS;
+            return ANONYMOUS_REQUESTER_NUMBER;
         }
         if let Some(number) = self.numbers.get(name) {
             return *number;

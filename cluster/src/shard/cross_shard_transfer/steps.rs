@@ -24,40 +24,40 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The command kind numbers.
 pub mod kind {
     /// On the source: reserve.
-    pub const OUT: u16 = 256;
+    pub const RESERVE_ON_SOURCE: u16 = 256;
     /// On the target: apply the leg.
-    pub const IN: u16 = 257;
+    pub const APPLY_LEG_ON_TARGET: u16 = 257;
     /// On the source: post or void.
-    pub const DECIDE: u16 = 258;
+    pub const DECIDE_ON_SOURCE: u16 = 258;
     /// On the target: post or void a pending leg.
-    pub const END: u16 = 259;
+    pub const END_LEG_ON_TARGET: u16 = 259;
     /// On the source: record that the leg has ended.
-    pub const ENDED: u16 = 260;
+    pub const RECORD_LEG_END_ON_SOURCE: u16 = 260;
     /// On the target: permanently reject a leg that fails an assertion on every attempt. Since behaviour
     /// version 5.
-    pub const ABANDON: u16 = 261;
+    pub const ABANDON_LEG_ON_TARGET: u16 = 261;
 
     /// Not a step: activates the behaviour version in the two-byte body.
-    pub const BEHAVE: u16 = 320;
+    pub const ACTIVATE_BEHAVIOUR: u16 = 320;
     /// Not a step: sets the caller of the following commands in the same entry to the principal in the body.
     /// An empty body means the cluster itself, which is restored at the end of each entry. See
     /// `books/grants.rs`.
-    pub const CALLER: u16 = 321;
+    pub const SET_CALLER: u16 = 321;
     /// Not a step: replaces the grants with those in the JSON body. Since behaviour version 3.
-    pub const GRANTS: u16 = 322;
+    pub const REPLACE_GRANTS: u16 = 322;
     /// Not a step: a user's allowance for one day across all shards, in JSON. Since behaviour version 5, and
     /// only on the first shard.
-    pub const DAY_SUM: u16 = 323;
+    pub const DAILY_ALLOWANCE: u16 = 323;
 
     /// Returns whether a kind number is a cross-shard step.
     pub fn is_step(number: u16) -> bool {
-        (OUT..=ABANDON).contains(&number)
+        (RESERVE_ON_SOURCE..=ABANDON_LEG_ON_TARGET).contains(&number)
     }
 
     /// Returns whether the command results from a step in another shard's log. All others result from a
     /// client request.
     pub fn is_from_another_shard(number: u16) -> bool {
-        is_step(number) && number != OUT
+        is_step(number) && number != RESERVE_ON_SOURCE
     }
 }
 
@@ -71,7 +71,7 @@ pub const LEDGER_INITIATED: TransferFlags = TransferFlags::from_bits(1 << 11);
 
 /// The timestamp with which the source's leader marks a post whose payee's account is closed. No book sees it.
 /// Since behaviour version 6.
-pub(crate) const PAYEE_CLOSED: Timestamp = Timestamp::new(u64::MAX);
+pub(crate) const PAYEE_CLOSED_MARKER: Timestamp = Timestamp::new(u64::MAX);
 
 /// Marks a payment as initiated by the ledger.
 pub fn mark_ledger_initiated(payment: &Transfer) -> Transfer {
@@ -79,18 +79,18 @@ pub fn mark_ledger_initiated(payment: &Transfer) -> Transfer {
 }
 
 /// Returns the transfer as a book sees it.
-pub fn plain(transfer: &Transfer) -> Transfer {
+pub fn without_ledger_initiated_flag(transfer: &Transfer) -> Transfer {
     Transfer { flags: transfer.flags.without(LEDGER_INITIATED), ..*transfer }
 }
 
 /// Returns whether the transfer pays an amount due on a receivable. Paying for a purchased part counts as the
 /// buyer's own payment.
-pub fn is_due(transfer: &Transfer) -> bool {
+pub fn pays_due_receivable(transfer: &Transfer) -> bool {
     transfer.flags.contains(LEDGER_INITIATED) && transfer.code.get() != SALE_CODE
 }
 
 /// The maximum number of transfers in one step command.
-pub const STEP_MAX: usize = 4_096;
+pub const TRANSFERS_PER_STEP_MAX: usize = 4_096;
 
 /// The size of the header before the records of `in` and `end`.
 pub const HEADER_BYTES: usize = 16;
@@ -105,20 +105,20 @@ pub fn mark_cross_shard(transfer: &Transfer, target: u32) -> Transfer {
 }
 
 /// The bit offset of the payee's account code in the mark, and the flag that indicates its presence.
-const CODE_SHIFT: u32 = 32;
-const CODE_KNOWN: u64 = 1 << 48;
+const PAYEE_CODE_SHIFT: u32 = 32;
+const PAYEE_CODE_KNOWN_BIT: u64 = 1 << 48;
 
 /// Adds the payee's account code to the mark.
 pub fn with_payee_code(marked: &Transfer, code: Code) -> Transfer {
-    let code = CODE_KNOWN | u64::from(code.get()) << CODE_SHIFT;
+    let code = PAYEE_CODE_KNOWN_BIT | u64::from(code.get()) << PAYEE_CODE_SHIFT;
     Transfer { timestamp: Timestamp::new(marked.timestamp.get() | code), ..*marked }
 }
 
 /// Returns the payee's account code, if the mark contains it.
 pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
     let mark = marked.timestamp.get();
-    let code = u16::try_from(mark >> CODE_SHIFT & u64::from(u16::MAX)).ok()?;
-    (mark & CODE_KNOWN != 0).then_some(Code::new(code))
+    let code = u16::try_from(mark >> PAYEE_CODE_SHIFT & u64::from(u16::MAX)).ok()?;
+    (mark & PAYEE_CODE_KNOWN_BIT != 0).then_some(Code::new(code))
 }
 
 /// Returns the original transfer and its target shard, if it is marked as cross-shard.
@@ -133,13 +133,15 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
 /// are still waiting, so followers need not apply it at once. An `out` is judged by its
 /// first event.
 pub(crate) fn are_intermediate<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
-    let mut commands = commands.filter(|(number, _)| *number != kind::CALLER).peekable();
+    let mut commands = commands.filter(|(number, _)| *number != kind::SET_CALLER).peekable();
     let starts_cross_shard = |body: &[u8]| {
         Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD))
     };
     commands.peek().is_some()
-        && commands
-            .all(|(number, body)| number == kind::IN || (number == kind::OUT && starts_cross_shard(body)))
+        && commands.all(|(number, body)| {
+            number == kind::APPLY_LEG_ON_TARGET
+                || (number == kind::RESERVE_ON_SOURCE && starts_cross_shard(body))
+        })
 }
 
 /// The disposition that accompanies the status of an event in `out`.
@@ -170,7 +172,7 @@ pub fn put_result(into: &mut BytesMut, result: PackedResult, disposition: Dispos
 }
 
 /// Decodes results with their dispositions. Returns `None` if they are malformed.
-pub fn results(bytes: &[u8]) -> Option<Vec<(PackedResult, Disposition)>> {
+pub fn decode_step_results(bytes: &[u8]) -> Option<Vec<(PackedResult, Disposition)>> {
     let plain = records::unpack_results(bytes)?;
     let dispositions = bytes.chunks_exact(RESULT_BYTES).map(|result| match result[10] {
         0 => Some(Disposition::Final),
@@ -264,21 +266,21 @@ pub fn decode_step<T: FromBytes + Immutable + KnownLayout>(
     body: &[u8],
 ) -> Result<((u32, u32), &[T]), String> {
     let (header, rest) = body.split_at_checked(HEADER_BYTES).ok_or("step command lacks its shard header")?;
-    Ok((shard_pair(header), read(rest)?))
+    Ok((shard_pair(header), borrow_aligned_records(rest)?))
 }
 
 /// Borrows records from aligned bytes.
-pub fn read<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
+pub fn borrow_aligned_records<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
     <[T]>::ref_from_bytes(body).map_err(|_| format!("{} bytes are not a whole number of steps", body.len()))
 }
 
 /// Copies records from bytes with any alignment.
-pub fn copy<T: FromBytes>(body: &[u8]) -> Option<Vec<T>> {
-    each(body).map(Iterator::collect)
+pub fn copy_unaligned_records<T: FromBytes>(body: &[u8]) -> Option<Vec<T>> {
+    iter_unaligned_records(body).map(Iterator::collect)
 }
 
 /// Iterates over records in bytes with any alignment.
-pub fn each<T: FromBytes>(body: &[u8]) -> Option<impl ExactSizeIterator<Item = T>> {
+pub fn iter_unaligned_records<T: FromBytes>(body: &[u8]) -> Option<impl ExactSizeIterator<Item = T>> {
     let is_exact = body.len().is_multiple_of(size_of::<T>());
     let record = |record| T::read_from_bytes(record).expect("a chunk has a record's size");
     is_exact.then(|| body.chunks_exact(size_of::<T>()).map(record))
@@ -292,12 +294,15 @@ mod tests {
     fn only_entries_that_await_a_decision_are_intermediate() {
         let (local, marked) = (Transfer::default(), mark_cross_shard(&Transfer::default(), 2));
         let no_body: &[u8] = &[];
-        let (out, caller, incoming) =
-            ((kind::OUT, marked.as_bytes()), (kind::CALLER, no_body), (kind::IN, no_body));
+        let (out, caller, incoming) = (
+            (kind::RESERVE_ON_SOURCE, marked.as_bytes()),
+            (kind::SET_CALLER, no_body),
+            (kind::APPLY_LEG_ON_TARGET, no_body),
+        );
         let check = |commands: &[(u16, &[u8])]| are_intermediate(commands.iter().copied());
         assert!(check(&[caller, out, caller, incoming]));
         assert!(!check(&[]));
-        assert!(!check(&[(kind::OUT, local.as_bytes())]));
-        assert!(!check(&[incoming, (kind::DECIDE, no_body)]));
+        assert!(!check(&[(kind::RESERVE_ON_SOURCE, local.as_bytes())]));
+        assert!(!check(&[incoming, (kind::DECIDE_ON_SOURCE, no_body)]));
     }
 }

@@ -3,7 +3,9 @@
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::shard::cross_shard_transfer::outcome_board::{Milestone, OutcomeBoard, OutcomeListener};
+use crate::shard::cross_shard_transfer::outcome_board::{
+    CrossShardOutcomeBoard, OutcomeListener, TransferMilestone,
+};
 use crate::shard::cross_shard_transfer::steps::{self, Disposition, kind};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
@@ -15,20 +17,20 @@ use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
 /// How long one call waits while this node is the leader. Equal to the timeout of a call without a deadline.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const CROSS_SHARD_SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check that this node is still the leader.
 const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Reports the milestones that an event may have to wait for.
-fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, Milestone)) {
+fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, TransferMilestone)) {
     let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if steps::unmark_cross_shard(event).is_some() {
-        visit(event.id, Milestone::Decision);
+        visit(event.id, TransferMilestone::Decision);
     } else if event.flags.intersects(ends) {
-        visit(event.pending_id, Milestone::Decision);
-        visit(event.pending_id, Milestone::End);
+        visit(event.pending_id, TransferMilestone::Decision);
+        visit(event.pending_id, TransferMilestone::End);
         // A reservation made before its payer or payee moved to another shard has a different id.
-        visit(step_id(event.pending_id, Step::Hold), Milestone::End);
+        visit(step_id(event.pending_id, Step::Hold), TransferMilestone::End);
     }
 }
 
@@ -37,13 +39,13 @@ fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, Milestone)) {
 struct AwaitedOutcomes {
     listener: OutcomeListener,
     /// The event and milestone for each position in the listener's list.
-    positions: Vec<(usize, Milestone)>,
+    positions: Vec<(usize, TransferMilestone)>,
     /// The decision and the end of each event.
     received: Vec<[Option<PackedResult>; 2]>,
 }
 
 impl AwaitedOutcomes {
-    fn listen(board: &OutcomeBoard, events: &[Transfer], submitted: &[usize]) -> Self {
+    fn listen(board: &CrossShardOutcomeBoard, events: &[Transfer], submitted: &[usize]) -> Self {
         let (mut positions, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
@@ -56,7 +58,7 @@ impl AwaitedOutcomes {
     }
 
     /// Waits for an event to reach a milestone and returns the result.
-    async fn wait_for(&mut self, event: usize, milestone: Milestone) -> PackedResult {
+    async fn wait_for(&mut self, event: usize, milestone: TransferMilestone) -> PackedResult {
         loop {
             if let Some(result) = self.received[event][milestone as usize] {
                 return result;
@@ -72,10 +74,10 @@ impl AwaitedOutcomes {
 /// Executes a batch of `out`. Every result is final or [`Disposition::Known`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
-    board: &OutcomeBoard,
+    board: &CrossShardOutcomeBoard,
     body: Bytes,
 ) -> Result<Bytes, ServeError> {
-    let events = steps::copy::<Transfer>(&body).ok_or_else(|| {
+    let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
         ServeError::Rejected(format!("{} bytes are not a whole number of records", body.len()))
     })?;
     if !board.admits(&events) {
@@ -94,8 +96,8 @@ fn timed_out() -> ServeError {
 }
 
 /// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
-async fn aborted(proposer: &Proposer) -> ServeError {
-    let deadline = Instant::now() + TIMEOUT;
+async fn wait_until_aborted(proposer: &Proposer) -> ServeError {
+    let deadline = Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT;
     loop {
         tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
         let status = proposer.group().status();
@@ -119,11 +121,11 @@ fn records_of(events: &[Transfer], indexes: &[usize]) -> Bytes {
 
 async fn run_batch(
     proposer: &Proposer,
-    board: &OutcomeBoard,
+    board: &CrossShardOutcomeBoard,
     batch: &Bytes,
     events: &[Transfer],
 ) -> Result<Vec<(PackedResult, Disposition)>, ServeError> {
-    let aborted = aborted(proposer);
+    let aborted = wait_until_aborted(proposer);
     tokio::pin!(aborted);
     let malformed = || ServeError::Unavailable("cannot decode the shard's response".to_owned());
     let mut final_results: Vec<Option<(PackedResult, Disposition)>> = vec![None; events.len()];
@@ -133,8 +135,8 @@ async fn run_batch(
         let mut outcomes = AwaitedOutcomes::listen(board, events, &remaining);
         let body =
             if remaining.len() == events.len() { batch.clone() } else { records_of(events, &remaining) };
-        let command = PackedCommand { kind: kind::OUT, body };
-        let results = steps::results(&proposer.submit(command).await?).ok_or_else(malformed)?;
+        let command = PackedCommand { kind: kind::RESERVE_ON_SOURCE, body };
+        let results = steps::decode_step_results(&proposer.submit(command).await?).ok_or_else(malformed)?;
         if results.len() != remaining.len() {
             return Err(malformed());
         }
@@ -150,9 +152,9 @@ async fn run_batch(
                     retries.push(index);
                     continue;
                 }
-                (Disposition::InFlight | Disposition::AlreadyInFlight, true) => Milestone::End,
+                (Disposition::InFlight | Disposition::AlreadyInFlight, true) => TransferMilestone::End,
                 (Disposition::InFlight | Disposition::AlreadyInFlight, false)
-                | (Disposition::RetryAfterDecision, _) => Milestone::Decision,
+                | (Disposition::RetryAfterDecision, _) => TransferMilestone::Decision,
             };
             let outcome = tokio::select! {
                 biased;

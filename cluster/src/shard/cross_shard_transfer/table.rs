@@ -15,18 +15,18 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 pub const IN_FLIGHT_MAX: usize = 65_536;
 
 /// The table's id in a checkpoint.
-pub const TABLE: u16 = 256;
+pub const CROSS_SHARD_TABLE_ID: u16 = 256;
 
 /// The number of stale queue entries that is tolerated before the queue is compacted.
 const STALE_ENTRIES_MIN: usize = 1_024;
 
 const PAGE_HEADER_BYTES: usize = 16;
-const PER_PAGE: usize = (PAGE_BYTES - PAGE_HEADER_BYTES) / size_of::<CrossShardTransfer>();
+const TRANSFERS_PER_PAGE: usize = (PAGE_BYTES - PAGE_HEADER_BYTES) / size_of::<CrossShardTransfer>();
 
 /// The stage of a cross-shard transfer, which determines its next step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub enum Stage {
+pub enum CrossShardStage {
     /// Waiting for the target shard's decision.
     Out = 1,
     /// Reserved on both sides, until the client ends it or it expires.
@@ -62,14 +62,14 @@ const _: () = assert!(size_of::<CrossShardTransfer>() == 160);
 
 impl CrossShardTransfer {
     /// Creates the entry for a transfer that was just reserved on its source shard.
-    pub fn out(transfer: Transfer, target: u32) -> Self {
+    pub fn new_reserved(transfer: Transfer, target: u32) -> Self {
         let expiry = if transfer.timeout.is_zero() {
             None
         } else {
             transfer.timestamp.checked_after(transfer.timeout)
         };
         let expires_at = expiry.map_or(0, fen_book::Timestamp::get);
-        let stage = Stage::Out as u8;
+        let stage = CrossShardStage::Out as u8;
         Self { transfer, posted: Amount::ZERO, expires_at, target, stage, contested: 0, source: [0; 2] }
     }
 
@@ -91,24 +91,24 @@ impl CrossShardTransfer {
     #[must_use]
     pub fn reserved_at(self, timestamp: Timestamp) -> Self {
         let source = self.source;
-        let reserved = Self::out(Transfer { timestamp, ..self.transfer }, self.target);
-        Self { stage: Stage::Reserved as u8, source, ..reserved }
+        let reserved = Self::new_reserved(Transfer { timestamp, ..self.transfer }, self.target);
+        Self { stage: CrossShardStage::Reserved as u8, source, ..reserved }
     }
 
     /// Returns the current stage.
-    pub fn stage(&self) -> Stage {
+    pub fn stage(&self) -> CrossShardStage {
         match self.stage {
-            1 => Stage::Out,
-            2 => Stage::Reserved,
-            3 => Stage::Posting,
-            _voiding => Stage::Voiding,
+            1 => CrossShardStage::Out,
+            2 => CrossShardStage::Reserved,
+            3 => CrossShardStage::Posting,
+            _voiding => CrossShardStage::Voiding,
         }
     }
 
     /// Creates the entry for a payment with one record on each side, given the index of its initiator.
     pub fn single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
         let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_OTHER_SHARD), ..transfer };
-        Self { posted: Amount::new(u128::from(initiator)), ..Self::out(transfer, target) }
+        Self { posted: Amount::new(u128::from(initiator)), ..Self::new_reserved(transfer, target) }
     }
 
     /// Returns whether this is a payment with one record on each side.
@@ -269,7 +269,7 @@ impl CrossShardTable {
     }
 
     /// Moves a transfer to another stage.
-    pub fn advance(&mut self, id: TransferId, stage: Stage, posted: Amount) {
+    pub fn advance(&mut self, id: TransferId, stage: CrossShardStage, posted: Amount) {
         let slot = self.find(id).expect("only an open cross-shard transfer is advanced");
         let row = self.rows[row_index(slot)].as_mut().expect("an indexed transfer has a row");
         (row.entry.stage, row.entry.posted) = (stage as u8, posted);
@@ -342,12 +342,12 @@ impl CrossShardTable {
         row.sequence = 0;
         let expiry_key = (row.entry.expires_at, row.entry.transfer.id);
         match row.entry.stage() {
-            Stage::Reserved => {
+            CrossShardStage::Reserved => {
                 if expiry_key.0 != 0 {
                     self.expiries.insert(expiry_key);
                 }
             }
-            Stage::Out | Stage::Posting | Stage::Voiding => {
+            CrossShardStage::Out | CrossShardStage::Posting | CrossShardStage::Voiding => {
                 self.last_sequence += 1;
                 row.sequence = self.last_sequence;
                 self.due.push_back((self.last_sequence, slot));
@@ -388,7 +388,7 @@ impl CrossShardTable {
             return;
         }
         for id in self.expired(book).collect::<Vec<_>>() {
-            self.advance(id, Stage::Voiding, Amount::ZERO);
+            self.advance(id, CrossShardStage::Voiding, Amount::ZERO);
         }
     }
 
@@ -403,7 +403,7 @@ impl CrossShardTable {
             bytes.resize(PAGE_BYTES, 0);
             bytes
         };
-        all.chunks(PER_PAGE).map(page).collect()
+        all.chunks(TRANSFERS_PER_PAGE).map(page).collect()
     }
 
     /// Restores one checkpoint page. Returns an error message if it is invalid.
@@ -411,7 +411,7 @@ impl CrossShardTable {
         let corrupt = || "a checkpoint page of open cross-shard transfers is corrupt".to_owned();
         let (count, _) = page.split_first_chunk::<8>().ok_or_else(corrupt)?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
-        if page.len() != PAGE_BYTES || count > PER_PAGE {
+        if page.len() != PAGE_BYTES || count > TRANSFERS_PER_PAGE {
             return Err(corrupt());
         }
         for record in page[PAGE_HEADER_BYTES..].chunks_exact(size_of::<CrossShardTransfer>()).take(count) {

@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use super::steps::{self, Disposition, LegDecision, LegEnd, kind};
-use super::table::{CrossShardTable, Stage};
+use super::table::{CrossShardStage, CrossShardTable};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::records;
@@ -34,13 +34,13 @@ const CUSTOMERS: u32 = 4;
 const SECOND: u64 = 1_000_000_000;
 
 /// Passes aligned bytes to the ledger, as the state machine does.
-fn aligned(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes {
+fn with_aligned_bytes(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes {
     let mut buffer = vec![0_u128; body.len().div_ceil(16)];
     buffer.as_mut_bytes()[..body.len()].copy_from_slice(body);
     apply(&buffer.as_bytes()[..body.len()])
 }
 
-struct Environment {
+struct CrossShardFixture {
     books: Vec<ShardLedger>,
     now: u64,
     /// Step responses that are still to be delivered or redelivered.
@@ -54,7 +54,7 @@ fn customer(shard: u32, number: u32) -> AccountId {
 
 const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
-impl Environment {
+impl CrossShardFixture {
     fn new() -> Self {
         let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
         let books = |number: u32| {
@@ -89,7 +89,9 @@ impl Environment {
                 ));
             }
             environment.apply(shard, book_kind::CREATE_ACCOUNTS, accounts.as_bytes());
-            let pay = |number| plain(u128::from(shard * 10 + number), BANK, customer(shard, number), 1_000);
+            let pay = |number| {
+                plain_transfer(u128::from(shard * 10 + number), BANK, customer(shard, number), 1_000)
+            };
             let funds: Vec<Transfer> = (0..CUSTOMERS - 1).map(pay).collect();
             environment.apply(shard, book_kind::CREATE_TRANSFERS, funds.as_bytes());
         }
@@ -104,7 +106,7 @@ impl Environment {
     }
 
     fn set_behaviour(&mut self, shard: u32, version: Behaviour) {
-        self.apply(shard, kind::BEHAVE, &version.get().to_le_bytes());
+        self.apply(shard, kind::ACTIVATE_BEHAVIOUR, &version.get().to_le_bytes());
     }
 
     fn shard_books(&self, shard: u32) -> &ShardLedger {
@@ -113,12 +115,12 @@ impl Environment {
 
     fn apply(&mut self, shard: u32, number: u16, body: &[u8]) -> Bytes {
         let (now, books) = (self.now, &mut self.books[shard as usize - 1]);
-        aligned(body, |body| books.apply(now, number, body).unwrap())
+        with_aligned_bytes(body, |body| books.apply(now, number, body).unwrap())
     }
 
-    fn out(&mut self, shard: u32, events: &[Transfer]) -> Vec<(Status, Disposition)> {
-        let response = self.apply(shard, kind::OUT, events.as_bytes());
-        let results = steps::results(&response).unwrap().into_iter();
+    fn reserve_on_source(&mut self, shard: u32, events: &[Transfer]) -> Vec<(Status, Disposition)> {
+        let response = self.apply(shard, kind::RESERVE_ON_SOURCE, events.as_bytes());
+        let results = steps::decode_step_results(&response).unwrap().into_iter();
         results.map(|(result, progress)| (Status::from_number(result.status).unwrap(), progress)).collect()
     }
 
@@ -126,11 +128,11 @@ impl Environment {
     fn step(&mut self, source: u32, index: usize, delivery: u32) {
         let due = self.shard_books(source).due_after(0, 100);
         let Some((_, entry)) = due.get(index % due.len().max(1)).copied() else { return };
-        if entry.stage() == Stage::Out {
+        if entry.stage() == CrossShardStage::Out {
             let legs = steps::encode_step((source, entry.target), &[entry.transfer]);
-            let decisions = self.apply(entry.target, kind::IN, &legs);
+            let decisions = self.apply(entry.target, kind::APPLY_LEG_ON_TARGET, &legs);
             if delivery.is_multiple_of(2) {
-                self.apply(source, kind::DECIDE, &decisions);
+                self.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
             }
             if delivery.is_multiple_of(3) {
                 self.decisions.push((source, decisions));
@@ -138,22 +140,27 @@ impl Environment {
             return;
         }
         let end = match entry.stage() {
-            Stage::Posting => LegEnd::post(entry.transfer.id, entry.posted),
-            Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(entry.transfer.id),
+            CrossShardStage::Posting => LegEnd::post(entry.transfer.id, entry.posted),
+            CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => {
+                LegEnd::void(entry.transfer.id)
+            }
         };
-        let response =
-            self.apply(entry.target, kind::END, &steps::encode_step((source, entry.target), &[end]));
+        let response = self.apply(
+            entry.target,
+            kind::END_LEG_ON_TARGET,
+            &steps::encode_step((source, entry.target), &[end]),
+        );
         let result = records::unpack_results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
         assert!(matches!(status, Status::Created | Status::Exists), "ending a leg succeeds: {status}");
         if delivery.is_multiple_of(2) {
-            self.apply(source, kind::ENDED, entry.transfer.id.as_bytes());
+            self.apply(source, kind::RECORD_LEG_END_ON_SOURCE, entry.transfer.id.as_bytes());
         }
     }
 
     fn deliver_late(&mut self, index: usize) {
         if let Some((source, decisions)) = self.decisions.get(index % self.decisions.len().max(1)).cloned() {
-            self.apply(source, kind::DECIDE, &decisions);
+            self.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
         }
     }
 
@@ -239,7 +246,7 @@ impl Environment {
     }
 }
 
-fn plain(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
+fn plain_transfer(id: u128, debit: AccountId, credit: AccountId, amount: u128) -> Transfer {
     Transfer {
         id: TransferId::new(id),
         debit_account_id: debit,
@@ -278,14 +285,14 @@ fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
         _plain => TransferFlags::NONE,
     };
     let amount = u128::from(next_random(seed) % 700);
-    let transfer = plain(id, customer(source, payer), customer(target, payee), amount);
+    let transfer = plain_transfer(id, customer(source, payer), customer(target, payee), amount);
     let reserves = flags.contains(TransferFlags::PENDING);
     let timeout = TimeoutSeconds::new(if reserves { next_random(seed) % 3 } else { 0 });
     (source, target, Transfer { timeout, ..with_flags(flags, transfer) })
 }
 
 fn run_scenario(mut seed: u64) {
-    let mut environment = Environment::new();
+    let mut environment = CrossShardFixture::new();
     let mut sent: Vec<(u32, u32, Transfer)> = Vec::new();
     let mut end_id = 1 << 100;
     // Some scenarios start with an earlier behaviour version and upgrade one shard after another.
@@ -303,7 +310,7 @@ fn run_scenario(mut seed: u64) {
                     sent.push(generated);
                     generated
                 });
-                environment.out(source, &[steps::mark_cross_shard(&transfer, target)]);
+                environment.reserve_on_source(source, &[steps::mark_cross_shard(&transfer, target)]);
             }
             3 => {
                 let Some((source, _, transfer)) =
@@ -328,9 +335,9 @@ fn run_scenario(mut seed: u64) {
                 };
                 let end = Transfer {
                     pending_id: transfer.id,
-                    ..plain(end_id, transfer.debit_account_id, credit, amount)
+                    ..plain_transfer(end_id, transfer.debit_account_id, credit, amount)
                 };
-                environment.out(source, &[with_flags(flags, end)]);
+                environment.reserve_on_source(source, &[with_flags(flags, end)]);
             }
             4 => environment.deliver_late(next_random(&mut seed) as usize),
             5 => {
@@ -356,7 +363,8 @@ fn run_scenario(mut seed: u64) {
             end_id += 1;
             let void =
                 Transfer { pending_id: transfer.id, id: TransferId::new(end_id), ..Transfer::default() };
-            let results = environment.out(source, &[with_flags(TransferFlags::VOID_PENDING_TRANSFER, void)]);
+            let results = environment
+                .reserve_on_source(source, &[with_flags(TransferFlags::VOID_PENDING_TRANSFER, void)]);
             assert!(matches!(results[0].0, Status::Created | Status::PendingTransferExpired), "{results:?}");
         }
     }
@@ -372,52 +380,63 @@ proptest! {
     }
 }
 
-fn run_to_decision(environment: &mut Environment, source: u32, target: u32, transfer: Transfer) -> Status {
-    let first = environment.out(source, &[steps::mark_cross_shard(&transfer, target)])[0];
+fn run_to_decision(
+    environment: &mut CrossShardFixture,
+    source: u32,
+    target: u32,
+    transfer: Transfer,
+) -> Status {
+    let first = environment.reserve_on_source(source, &[steps::mark_cross_shard(&transfer, target)])[0];
     if first.1 == Disposition::Final {
         return first.0;
     }
     let entry = environment.shard_books(source).cross_shard_transfers().get(transfer.id).copied().unwrap();
-    let decisions =
-        environment.apply(target, kind::IN, &steps::encode_step((source, entry.target), &[entry.transfer]));
-    let response = environment.apply(source, kind::DECIDE, &decisions);
-    Status::from_number(steps::results(&response).unwrap()[0].0.status).unwrap()
+    let decisions = environment.apply(
+        target,
+        kind::APPLY_LEG_ON_TARGET,
+        &steps::encode_step((source, entry.target), &[entry.transfer]),
+    );
+    let response = environment.apply(source, kind::DECIDE_ON_SOURCE, &decisions);
+    Status::from_number(steps::decode_step_results(&response).unwrap()[0].0.status).unwrap()
 }
 
 #[test]
 fn rejections_match_local_statuses_and_are_final() {
-    let mut environment = Environment::new();
+    let mut environment = CrossShardFixture::new();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
     let missing = customer(2, CUSTOMERS + 7);
     let cases = [
-        (plain(101, anna, bea, 2_000), Status::ExceedsCredits),
-        (plain(102, anna, missing, 10), Status::CreditAccountNotFound),
-        (plain(103, customer(1, CUSTOMERS + 7), bea, 10), Status::DebitAccountNotFound),
-        (plain(104, anna, customer(2, CUSTOMERS - 1), 10), Status::AccountsMustHaveTheSameLedger),
-        (plain(105, customer(1, CUSTOMERS - 1), bea, 10), Status::AccountsMustHaveTheSameLedger),
+        (plain_transfer(101, anna, bea, 2_000), Status::ExceedsCredits),
+        (plain_transfer(102, anna, missing, 10), Status::CreditAccountNotFound),
+        (plain_transfer(103, customer(1, CUSTOMERS + 7), bea, 10), Status::DebitAccountNotFound),
+        (plain_transfer(104, anna, customer(2, CUSTOMERS - 1), 10), Status::AccountsMustHaveTheSameLedger),
+        (plain_transfer(105, customer(1, CUSTOMERS - 1), bea, 10), Status::AccountsMustHaveTheSameLedger),
         (
-            Transfer { timeout: TimeoutSeconds::new(1), ..plain(106, anna, bea, 1) },
+            Transfer { timeout: TimeoutSeconds::new(1), ..plain_transfer(106, anna, bea, 1) },
             Status::TimeoutReservedForPendingTransfer,
         ),
         (
-            with_flags(TransferFlags::CLOSING_DEBIT, plain(107, anna, bea, 1)),
+            with_flags(TransferFlags::CLOSING_DEBIT, plain_transfer(107, anna, bea, 1)),
             Status::ClosingTransferMustBePending,
         ),
-        (Transfer { ledger: LedgerCode::ZERO, ..plain(108, anna, bea, 1) }, Status::LedgerMustNotBeZero),
-        (Transfer { code: Code::ZERO, ..plain(109, anna, bea, 1) }, Status::CodeMustNotBeZero),
-        (plain(110, anna, bea, 100), Status::Created),
+        (
+            Transfer { ledger: LedgerCode::ZERO, ..plain_transfer(108, anna, bea, 1) },
+            Status::LedgerMustNotBeZero,
+        ),
+        (Transfer { code: Code::ZERO, ..plain_transfer(109, anna, bea, 1) }, Status::CodeMustNotBeZero),
+        (plain_transfer(110, anna, bea, 100), Status::Created),
     ];
     for (transfer, status) in cases {
         assert_eq!(run_to_decision(&mut environment, 1, 2, transfer), status);
-        let retry = environment.out(1, &[steps::mark_cross_shard(&transfer, 2)])[0];
+        let retry = environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)])[0];
         let recorded =
             environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
         if status == Status::Created {
             assert_eq!(retry, (Status::Exists, Disposition::Known));
             // The payee has moved in the meantime.
-            assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 3)])[0], retry);
+            assert_eq!(environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 3)])[0], retry);
             let more = Transfer { amount: Amount::new(111), ..transfer };
-            let more = environment.out(1, &[steps::mark_cross_shard(&more, 3)])[0];
+            let more = environment.reserve_on_source(1, &[steps::mark_cross_shard(&more, 3)])[0];
             assert_eq!(more, (Status::ExistsWithDifferentAmount, Disposition::Final));
         } else if let Some(recorded) = recorded {
             assert_eq!(retry, (Status::Exists, Disposition::Known));
@@ -430,9 +449,9 @@ fn rejections_match_local_statuses_and_are_final() {
     // Opening the account afterwards does not change the rejection.
     let account = Account { id: missing, ledger: CNY, code: Code::new(1), ..Account::default() };
     environment.apply(2, book_kind::CREATE_ACCOUNTS, account.as_bytes());
-    let stale = Transfer { timestamp: Timestamp::new(5), ..plain(102, anna, missing, 10) };
-    let decision = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[stale]));
-    let decision = steps::copy::<LegDecision>(&decision).unwrap()[0];
+    let stale = Transfer { timestamp: Timestamp::new(5), ..plain_transfer(102, anna, missing, 10) };
+    let decision = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[stale]));
+    let decision = steps::copy_unaligned_records::<LegDecision>(&decision).unwrap()[0];
     assert_eq!(decision.status(), Some(Status::CreditAccountNotFound));
     let (payer, payee) = (
         environment.shard_books(1).shard().book().account(anna),
@@ -443,22 +462,25 @@ fn rejections_match_local_statuses_and_are_final() {
 
 #[test]
 fn reservation_is_held_and_ended_on_both_shards() {
-    let mut environment = Environment::new();
+    let mut environment = CrossShardFixture::new();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let pending = with_flags(TransferFlags::PENDING, plain(1, anna, bea, 400));
+    let pending = with_flags(TransferFlags::PENDING, plain_transfer(1, anna, bea, 400));
     let end = |id, flags, amount| {
-        with_flags(flags, Transfer { pending_id: TransferId::new(1), ..plain(id, anna, bea, amount) })
+        with_flags(
+            flags,
+            Transfer { pending_id: TransferId::new(1), ..plain_transfer(id, anna, bea, amount) },
+        )
     };
     // A post in the same batch as its reservation waits for it.
     let post = end(2, TransferFlags::POST_PENDING_TRANSFER, 150);
     let progress: Vec<Disposition> = environment
-        .out(1, &[steps::mark_cross_shard(&pending, 2), post])
+        .reserve_on_source(1, &[steps::mark_cross_shard(&pending, 2), post])
         .into_iter()
         .map(|(_, progress)| progress)
         .collect();
     assert_eq!(progress, [Disposition::InFlight, Disposition::RetryAfterDecision]);
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
-    let reserved = |environment: &Environment| {
+    let reserved = |environment: &CrossShardFixture| {
         let (payer, payee) = (
             environment.shard_books(1).shard().book().account(anna),
             environment.shard_books(2).shard().book().account(bea),
@@ -468,28 +490,31 @@ fn reservation_is_held_and_ended_on_both_shards() {
     assert_eq!(reserved(&environment), (400, 400));
     let too_much = end(3, TransferFlags::POST_PENDING_TRANSFER, 401);
     assert_eq!(
-        environment.out(1, &[too_much])[0],
+        environment.reserve_on_source(1, &[too_much])[0],
         (Status::ExceedsPendingTransferAmount, Disposition::Final)
     );
-    assert_eq!(environment.out(1, &[post])[0], (Status::Created, Disposition::InFlight));
-    assert_eq!(environment.out(1, &[post])[0], (Status::Exists, Disposition::AlreadyInFlight));
+    assert_eq!(environment.reserve_on_source(1, &[post])[0], (Status::Created, Disposition::InFlight));
+    assert_eq!(environment.reserve_on_source(1, &[post])[0], (Status::Exists, Disposition::AlreadyInFlight));
     environment.settle();
     assert_eq!(reserved(&environment), (0, 0));
     assert_eq!(environment.shard_books(2).shard().book().account(bea).unwrap().credits_posted.get(), 1_150);
     let late = end(4, TransferFlags::VOID_PENDING_TRANSFER, 0);
-    assert_eq!(environment.out(1, &[late])[0], (Status::PendingTransferAlreadyPosted, Disposition::Final));
+    assert_eq!(
+        environment.reserve_on_source(1, &[late])[0],
+        (Status::PendingTransferAlreadyPosted, Disposition::Final)
+    );
     environment.check(&[(1, 2, pending)]);
 }
 
 #[test]
 fn reserve_and_void_batch_can_be_retried_at_any_stage() {
-    let mut environment = Environment::new();
+    let mut environment = CrossShardFixture::new();
     let hold = steps::mark_cross_shard(
-        &with_flags(TransferFlags::PENDING, plain(900, customer(1, 0), customer(2, 0), 100)),
+        &with_flags(TransferFlags::PENDING, plain_transfer(900, customer(1, 0), customer(2, 0), 100)),
         2,
     );
     let unfunded = steps::mark_cross_shard(
-        &with_flags(TransferFlags::PENDING, plain(910, customer(1, 0), customer(2, 0), 100_000)),
+        &with_flags(TransferFlags::PENDING, plain_transfer(910, customer(1, 0), customer(2, 0), 100_000)),
         2,
     );
     let end = |id, pending_id| Transfer {
@@ -501,36 +526,48 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let (void, void_unfunded) = (end(901, 900), end(911, 910));
     let retry_later = (Status::PendingTransferNotFound, Disposition::RetryAfterDecision);
     let retry_now = (Status::PendingTransferNotFound, Disposition::RetryNow);
-    assert_eq!(environment.out(1, &[hold, void]), [(Status::Created, Disposition::InFlight), retry_later]);
     assert_eq!(
-        environment.out(1, &[hold, void]),
+        environment.reserve_on_source(1, &[hold, void]),
+        [(Status::Created, Disposition::InFlight), retry_later]
+    );
+    assert_eq!(
+        environment.reserve_on_source(1, &[hold, void]),
         [(Status::Exists, Disposition::AlreadyInFlight), retry_later]
     );
     // A transfer that the payer's shard rejects will never be decided.
     assert_eq!(
-        environment.out(1, &[unfunded, void_unfunded]),
+        environment.reserve_on_source(1, &[unfunded, void_unfunded]),
         [(Status::ExceedsCredits, Disposition::Final), retry_now]
     );
-    assert_eq!(environment.out(1, &[void_unfunded]), [(Status::PendingTransferNotFound, Disposition::Final)]);
+    assert_eq!(
+        environment.reserve_on_source(1, &[void_unfunded]),
+        [(Status::PendingTransferNotFound, Disposition::Final)]
+    );
     environment.settle();
     // The transfer is now reserved on both sides, for every caller.
-    assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::Final), retry_now]);
-    assert_eq!(environment.out(1, &[void]), [(Status::Created, Disposition::InFlight)]);
+    assert_eq!(
+        environment.reserve_on_source(1, &[hold, void]),
+        [(Status::Exists, Disposition::Final), retry_now]
+    );
+    assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Created, Disposition::InFlight)]);
     environment.settle();
-    assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::Known), retry_now]);
-    assert_eq!(environment.out(1, &[void]), [(Status::Exists, Disposition::Final)]);
+    assert_eq!(
+        environment.reserve_on_source(1, &[hold, void]),
+        [(Status::Exists, Disposition::Known), retry_now]
+    );
+    assert_eq!(environment.reserve_on_source(1, &[void]), [(Status::Exists, Disposition::Final)]);
 }
 
 #[test]
 fn balancing_transfer_is_limited_by_both_sides() {
-    let mut environment = Environment::new();
+    let mut environment = CrossShardFixture::new();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let all = with_flags(TransferFlags::BALANCING_DEBIT, plain(1, anna, bea, u128::MAX));
+    let all = with_flags(TransferFlags::BALANCING_DEBIT, plain_transfer(1, anna, bea, u128::MAX));
     assert_eq!(run_to_decision(&mut environment, 1, 2, all), Status::Created);
     assert_eq!(environment.shard_books(1).shard().book().account(anna).unwrap().debits_posted.get(), 1_000);
     // Bea has 2,000 in credits and no debits, so a balancing credit moves nothing.
     let carla = customer(1, 1);
-    let none = with_flags(TransferFlags::BALANCING_CREDIT, plain(2, carla, bea, 300));
+    let none = with_flags(TransferFlags::BALANCING_CREDIT, plain_transfer(2, carla, bea, 300));
     assert_eq!(run_to_decision(&mut environment, 1, 2, none), Status::Created);
     let account = environment.shard_books(1).shard().book().account(carla).unwrap();
     assert_eq!((account.debits_posted.get(), account.debits_pending.get()), (0, 0));
@@ -539,12 +576,12 @@ fn balancing_transfer_is_limited_by_both_sides() {
 
 #[test]
 fn table_round_trips_through_pages() {
-    let mut environment = Environment::new();
+    let mut environment = CrossShardFixture::new();
     for id in 0..900_u128 {
         let transfer =
-            with_flags(TransferFlags::PENDING, plain(1_000 + id, customer(1, 0), customer(2, 0), 1));
+            with_flags(TransferFlags::PENDING, plain_transfer(1_000 + id, customer(1, 0), customer(2, 0), 1));
         let transfer = Transfer { timeout: TimeoutSeconds::new(u32::try_from(id).unwrap()), ..transfer };
-        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]);
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]);
         if id.is_multiple_of(2) {
             environment.step(1, 0, 2);
         }
@@ -568,29 +605,32 @@ fn table_round_trips_through_pages() {
 /// A client has already used the ids that the steps would get.
 #[test]
 fn payment_completes_when_step_ids_are_taken() {
-    let mut environment = Environment::newest();
+    let mut environment = CrossShardFixture::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let occupy_step_ids = |environment: &mut Environment, shard, pending_id: u128, step| {
+    let occupy_step_ids = |environment: &mut CrossShardFixture, shard, pending_id: u128, step| {
         let id = step_id(TransferId::new(pending_id), step);
         for id in [id, step_id(id, step)] {
-            let local = plain(id.get(), customer(shard, 1), customer(shard, 2), 1);
-            assert_eq!(environment.out(shard, &[local]), [(Status::Created, Disposition::Final)]);
+            let local = plain_transfer(id.get(), customer(shard, 1), customer(shard, 2), 1);
+            assert_eq!(
+                environment.reserve_on_source(shard, &[local]),
+                [(Status::Created, Disposition::Final)]
+            );
         }
     };
     occupy_step_ids(&mut environment, 1, 71, Step::Settle);
-    assert_eq!(run_to_decision(&mut environment, 1, 2, plain(71, anna, bea, 100)), Status::Created);
+    assert_eq!(run_to_decision(&mut environment, 1, 2, plain_transfer(71, anna, bea, 100)), Status::Created);
     // The id for the incoming leg is taken on the payee's shard, so the payer's funds are released.
-    let local = plain(72, customer(2, 1), customer(2, 2), 1);
-    assert_eq!(environment.out(2, &[local]), [(Status::Created, Disposition::Final)]);
-    let rejected = run_to_decision(&mut environment, 1, 2, plain(72, anna, bea, 10));
+    let local = plain_transfer(72, customer(2, 1), customer(2, 2), 1);
+    assert_eq!(environment.reserve_on_source(2, &[local]), [(Status::Created, Disposition::Final)]);
+    let rejected = run_to_decision(&mut environment, 1, 2, plain_transfer(72, anna, bea, 10));
     assert!(rejected.means_id_is_used(), "{rejected}");
     // The ids are taken while the reservation is open.
-    let pending = with_flags(TransferFlags::PENDING, plain(73, anna, bea, 400));
+    let pending = with_flags(TransferFlags::PENDING, plain_transfer(73, anna, bea, 400));
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
     occupy_step_ids(&mut environment, 1, 73, Step::Settle);
     occupy_step_ids(&mut environment, 2, 73, Step::LegEnd);
-    let post = Transfer { pending_id: TransferId::new(73), ..plain(74, anna, bea, 150) };
-    environment.out(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
+    let post = Transfer { pending_id: TransferId::new(73), ..plain_transfer(74, anna, bea, 150) };
+    environment.reserve_on_source(1, &[with_flags(TransferFlags::POST_PENDING_TRANSFER, post)]);
     environment.settle();
     let account = |shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
     let (payer, payee) = (account(1, anna), account(2, bea));

@@ -9,7 +9,10 @@
 //! A checkpoint has a group of pages for the header, and one for each bucket of slots. Only the buckets that have
 //! changed are written. Their number doubles with the number of records, which rewrites all of them once.
 
-use super::{CustomerRecords, RecordId, RecordWrite, RecordsCommand, RecordsState, StoredRecord, TABLE};
+use super::{
+    CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, RecordWrite, RecordsCommand, RecordsState,
+    StoredRecord,
+};
 use crate::shard::page_changes::PageChanges;
 use crate::shard::slot_ownership::to_pages;
 use bytes::{Buf as _, BufMut as _, Bytes};
@@ -21,18 +24,18 @@ use std::sync::Arc;
 /// The average number of records up to which a bucket is not divided. They fill about one page.
 const BUCKET_RECORDS_MAX: usize = 256;
 /// The low bits of a page number, which count the pages of its group.
-const GROUP_SHIFT: u32 = 19;
+const PAGE_GROUP_SHIFT: u32 = 19;
 
 /// Returns the group of a checkpoint page, as in [`PageChanges::kept`].
 pub(crate) fn page_group(page: u32) -> u32 {
-    page >> GROUP_SHIFT
+    page >> PAGE_GROUP_SHIFT
 }
 
 fn take_flag(bytes: &mut &[u8]) -> Option<bool> {
     bytes.try_get_u8().ok().filter(|flag| *flag <= 1).map(|flag| flag == 1)
 }
 
-impl RecordId {
+impl CustomerRecordId {
     pub(crate) fn encode(self, out: &mut Vec<u8>) {
         out.put_u64_le(self.customer);
         out.put_u8(self.payment.is_some().into());
@@ -82,7 +85,8 @@ impl RecordsCommand {
         let (id, completes_migration) = (bytes.try_get_u128_le().ok()?, take_flag(&mut bytes)?);
         let mut writes = Vec::new();
         while !bytes.is_empty() {
-            let (id, expected_version) = (RecordId::decode(&mut bytes)?, bytes.try_get_u64_le().ok()?);
+            let (id, expected_version) =
+                (CustomerRecordId::decode(&mut bytes)?, bytes.try_get_u64_le().ok()?);
             writes.push(RecordWrite { id, expected_version, record: StoredRecord::decode(&mut bytes)? });
         }
         Some(Self { id, completes_migration, writes })
@@ -127,7 +131,7 @@ impl CustomerRecords {
         }
         let mut records = Self(Arc::new(state));
         while !bytes.is_empty() {
-            let id = RecordId::decode(&mut bytes)?;
+            let id = CustomerRecordId::decode(&mut bytes)?;
             records.insert(id, StoredRecord::decode(&mut bytes)?);
         }
         Some(records)
@@ -157,7 +161,8 @@ impl CustomerRecords {
             }
             let mut bytes = if group == 0 { self.encode_header() } else { Vec::new() };
             self.encode_slots(&slots, &mut bytes);
-            let ids = (group << GROUP_SHIFT..).map(|page| PageId { table: TABLE, page });
+            let ids =
+                (group << PAGE_GROUP_SHIFT..).map(|page| PageId { table: CUSTOMER_RECORDS_TABLE_ID, page });
             changes.written.extend(ids.zip(to_pages(&bytes)));
         }
         changes

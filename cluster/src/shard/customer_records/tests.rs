@@ -2,7 +2,11 @@
 
 use super::*;
 
-fn write(id: RecordId, (expected_version, version): (u64, u64), content: &'static [u8]) -> RecordWrite {
+fn write(
+    id: CustomerRecordId,
+    (expected_version, version): (u64, u64),
+    content: &'static [u8],
+) -> RecordWrite {
     let record = StoredRecord { version, content: Bytes::from_static(content), ..StoredRecord::default() };
     RecordWrite { id, expected_version, record }
 }
@@ -13,7 +17,8 @@ fn command(id: u128, writes: Vec<RecordWrite>) -> RecordsCommand {
 
 #[test]
 fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
-    let (mut records, one, two) = (CustomerRecords::default(), RecordId::details(1), RecordId::details(2));
+    let (mut records, one, two) =
+        (CustomerRecords::default(), CustomerRecordId::details(1), CustomerRecordId::details(2));
     let first = command(1, vec![write(one, (0, 5), b"a")]);
     assert!(records.apply(first.clone()));
     assert!(!records.apply(command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")])));
@@ -25,8 +30,8 @@ fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
 
 #[test]
 fn state_and_commands_survive_their_encoding() {
-    let text = RecordId { customer: 1, payment: Some(9) };
-    let writes = vec![write(RecordId::details(1), (0, 5), b"a"), write(text, (0, 6), &[7; 100_000])];
+    let text = CustomerRecordId { customer: 1, payment: Some(9) };
+    let writes = vec![write(CustomerRecordId::details(1), (0, 5), b"a"), write(text, (0, 6), &[7; 100_000])];
     let (mut records, logged) = (CustomerRecords::default(), command(1, writes));
     assert!(records.changes_since(&CustomerRecords::default()).written.is_empty());
     assert_eq!(RecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
@@ -39,7 +44,7 @@ fn state_and_commands_survive_their_encoding() {
     let mut restored = pages.decode().unwrap();
     assert_eq!(restored.encode(), records.encode());
     assert_eq!(restored.text_of(9), Some(text));
-    assert!(restored.apply(command(2, vec![write(RecordId::details(1), (5, 7), b"")])));
+    assert!(restored.apply(command(2, vec![write(CustomerRecordId::details(1), (5, 7), b"")])));
     assert_eq!(restored.text_of(9), None, "the text is erased with its payer");
 }
 
@@ -59,12 +64,12 @@ fn checkpoint_writes_only_changed_buckets() {
         previous = records.clone();
         written
     };
-    let create = |customer| write(RecordId::details(customer), (0, 1), b"name");
+    let create = |customer| write(CustomerRecordId::details(customer), (0, 1), b"name");
     let mut records = CustomerRecords::default();
     assert!(records.apply(command(1, (1..=1_000).map(create).collect())));
     assert_eq!(checkpoint(&records), 1 + 4);
     assert_eq!(checkpoint(&records), 1);
-    assert!(records.apply(command(2, vec![write(RecordId::details(9), (1, 2), b"")])));
+    assert!(records.apply(command(2, vec![write(CustomerRecordId::details(9), (1, 2), b"")])));
     assert_eq!(checkpoint(&records), 1 + 1);
     assert!(records.apply(command(3, (1_001..=1_030).map(create).collect())));
     assert_eq!(checkpoint(&records), 1 + 8, "the buckets are divided");

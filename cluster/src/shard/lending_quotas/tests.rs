@@ -41,7 +41,7 @@ fn overlapping_rounds_never_lend_more_than_the_limit() {
             }
             12..=21 => {
                 let Some(usages) = round.usages.into_iter().collect::<Option<Vec<_>>>() else { continue };
-                let (own, other) = divide(&demand(100), &usages);
+                let (own, other) = divide_remaining_limits(&demand(100), &usages);
                 let grant = Some(if shard == round.requester { own } else { other });
                 quotas[shard].apply(&QuotaCommand { product, ballot: round.ballot, grant }, usage);
             }
@@ -62,7 +62,7 @@ fn overlapping_rounds_never_lend_more_than_the_limit() {
 #[test]
 fn new_limit_or_split_revokes_the_quota() {
     let (mut quotas, product) = (LendingQuotas::default(), demand(0).product);
-    let grant = Some(divide(&demand(10), &[[0; 2]]).0);
+    let grant = Some(divide_remaining_limits(&demand(10), &[[0; 2]]).0);
     quotas.apply(&QuotaCommand { product, ballot: 1, grant: None }, [0; 2]);
     quotas.apply(&QuotaCommand { product, ballot: 1, grant }, [0; 2]);
     assert!(quotas.covers(&demand(LIMIT), [0; 2]));

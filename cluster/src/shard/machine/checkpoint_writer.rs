@@ -23,17 +23,17 @@ use std::sync::Arc;
 /// The number of pages copied from the book per step, 2 MiB in total.
 const PAGES_PER_STEP: usize = 32;
 /// The number of steps that may be queued for the disk.
-const STEPS_MAX: usize = 4;
+const QUEUED_CHECKPOINT_STEPS_MAX: usize = 4;
 
 /// The state machine's handle to the background checkpoint writer.
 pub(super) struct CheckpointWriter {
-    writer: BackgroundWorker<Job>,
+    writer: BackgroundWorker<CheckpointJob>,
     may_block: bool,
-    in_progress: Option<InProgress>,
+    in_progress: Option<CheckpointInProgress>,
 }
 
 /// A checkpoint job for the writer.
-struct Job {
+struct CheckpointJob {
     header: Vec<u8>,
     chunk: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
@@ -44,7 +44,7 @@ struct Job {
     done: Sender<io::Result<Arc<Generation>>>,
 }
 
-struct InProgress {
+struct CheckpointInProgress {
     meta: SnapshotMark,
     chunk: u32,
     /// The page channel, until the writer has all pages.
@@ -52,7 +52,7 @@ struct InProgress {
     /// The work item that did not fit into the channel.
     next: Option<CheckpointWork>,
     /// The job, held back until all pages are collected if blocking is not allowed.
-    job: Option<Box<Job>>,
+    job: Option<Box<CheckpointJob>>,
     done: Receiver<io::Result<Arc<Generation>>>,
     /// The finished checkpoint, while records are retired to it.
     generation: Option<Arc<Generation>>,
@@ -85,14 +85,16 @@ impl CheckpointWriter {
     ) -> io::Result<Self> {
         // The records in the last checkpoint that this writer wrote. Its first checkpoint has all records.
         let mut previous = CustomerRecords::default();
-        let work = move |mut job: Job| {
+        let work = move |mut job: CheckpointJob| {
             let mut customers = job.customers.changes_since(&previous);
             previous = job.customers;
             job.extra_pages.append(&mut job.forwarding.written);
             job.extra_pages.append(&mut customers.written);
             let is_unchanged = |id: PageId| match id.table {
-                id_records::TABLE => job.forwarding.kept.contains(&id.page),
-                customer_records::TABLE => customers.kept.contains(&customer_records::page_group(id.page)),
+                id_records::FORWARDING_RECORDS_TABLE_ID => job.forwarding.kept.contains(&id.page),
+                customer_records::CUSTOMER_RECORDS_TABLE_ID => {
+                    customers.kept.contains(&customer_records::page_group(id.page))
+                }
                 _rewritten => false,
             };
             let request =
@@ -127,10 +129,12 @@ impl CheckpointWriter {
         (extra_pages, forwarding, customers): (Vec<(PageId, Vec<u8>)>, PageChanges, CustomerRecords),
         meta: SnapshotMark,
     ) -> io::Result<()> {
-        let (page_sender, work) = if self.may_block { bounded(STEPS_MAX) } else { unbounded() };
+        let (page_sender, work) =
+            if self.may_block { bounded(QUEUED_CHECKPOINT_STEPS_MAX) } else { unbounded() };
         let (done_sender, done) = bounded(1);
         let chunk = frozen.book.chunk;
-        let job = Job { header, chunk, extra_pages, forwarding, customers, work, done: done_sender };
+        let job =
+            CheckpointJob { header, chunk, extra_pages, forwarding, customers, work, done: done_sender };
         let job = if self.may_block {
             self.writer.send(job)?;
             None
@@ -139,7 +143,8 @@ impl CheckpointWriter {
         };
         let next = Some(CheckpointWork::Pages(pages));
         let pages = Some(page_sender);
-        self.in_progress = Some(InProgress { meta, chunk, pages, next, job, done, generation: None });
+        self.in_progress =
+            Some(CheckpointInProgress { meta, chunk, pages, next, job, done, generation: None });
         Ok(())
     }
 

@@ -8,7 +8,7 @@
 pub(crate) mod propose;
 
 use super::{ShardMachine, TIME_PAGE, log_time_in};
-use crate::entry_batch::{self, Origin};
+use crate::entry_batch::{self, EntryBatchOrigin};
 use crate::shard::kind::PULSE;
 use bytes::{Bytes, BytesMut};
 use fen_raft::MachineResponse;
@@ -22,7 +22,7 @@ const FOLLOWED_INDEX_RANGE: Range<usize> = 16..24;
 /// The byte range in the [`TIME_PAGE`] that holds the entry of the parent's log at which the shard was copied.
 const COPIED_AT_RANGE: Range<usize> = 24..32;
 
-fn number_in(page: &[u8], range: Range<usize>) -> u64 {
+fn read_u64_in_range(page: &[u8], range: Range<usize>) -> u64 {
     page[range].first_chunk().map_or(0, |number| u64::from_le_bytes(*number))
 }
 
@@ -33,12 +33,12 @@ pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64
     if !checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other)? {
         return Ok((0, None, 0));
     }
-    Ok((log_time_in(&page), followed_in(&page), number_in(&page, COPIED_AT_RANGE)))
+    Ok((log_time_in(&page), last_followed_index(&page), read_u64_in_range(&page, COPIED_AT_RANGE)))
 }
 
 /// Returns the last followed entry in a checkpoint's [`TIME_PAGE`].
-pub(crate) fn followed_in(page: &[u8]) -> Option<u64> {
-    Some(number_in(page, FOLLOWED_INDEX_RANGE)).filter(|index| *index != 0)
+pub(crate) fn last_followed_index(page: &[u8]) -> Option<u64> {
+    Some(read_u64_in_range(page, FOLLOWED_INDEX_RANGE)).filter(|index| *index != 0)
 }
 
 /// Records in a checkpoint's [`TIME_PAGE`] the entry of the parent's log at which the shard was copied.
@@ -47,7 +47,7 @@ pub(crate) fn set_copied_at(page: &mut [u8], index: u64) {
 }
 
 /// Sets or clears the last followed entry in a checkpoint's [`TIME_PAGE`].
-pub(crate) fn set_followed(page: &mut [u8], followed: Option<u64>) {
+pub(crate) fn set_last_followed_index(page: &mut [u8], followed: Option<u64>) {
     page[FOLLOWED_INDEX_RANGE].copy_from_slice(&followed.unwrap_or(0).to_le_bytes());
 }
 
@@ -65,18 +65,20 @@ impl ShardMachine {
     /// Returns the response for an entry that must be skipped, or `None` if it is to be applied.
     pub(super) fn skip_response(&mut self, entry_batch: &Bytes) -> Option<MachineResponse> {
         match (entry_batch::origin(entry_batch), self.followed) {
-            (Origin::Own, None) => None,
-            (Origin::Followed(end), Some(last)) if (last + 1).to_le_bytes()[..4] == end.to_le_bytes() => {
+            (EntryBatchOrigin::Own, None) => None,
+            (EntryBatchOrigin::Followed(end), Some(last))
+                if (last + 1).to_le_bytes()[..4] == end.to_le_bytes() =>
+            {
                 self.followed = Some(last + 1);
                 None
             }
-            (Origin::Followed(_), _) => Some(MachineResponse::default()),
-            (Origin::Ends, _) => {
+            (EntryBatchOrigin::Followed(_), _) => Some(MachineResponse::default()),
+            (EntryBatchOrigin::Ends, _) => {
                 self.stop_following();
-                self.publish();
+                self.publish_expiry_and_transfers();
                 Some(MachineResponse::default())
             }
-            (Origin::Own, Some(_)) => Some(reject_commands(entry_batch)),
+            (EntryBatchOrigin::Own, Some(_)) => Some(reject_commands(entry_batch)),
         }
     }
 }
@@ -115,14 +117,15 @@ mod tests {
 
     #[test]
     fn followed_entries_round_trip_and_invalid_ones_are_rejected() {
-        let entry = |index| EntryBatch { timestamp: 7 + index, body: entry_batch::followed(None, index) };
+        let entry =
+            |index| EntryBatch { timestamp: 7 + index, body: entry_batch::to_standby_entry(None, index) };
         let request = FollowedEntries { entries: vec![entry(1), entry(2)], is_end: true };
         let bytes = request.encode();
         assert_eq!(FollowedEntries::decode(bytes.clone()), Some(request));
         for cut in [2, 14, bytes.len() - 1] {
             assert_eq!(FollowedEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }
-        let own = EntryBatch { timestamp: 7, body: entry_batch::Packer::default().finish() };
+        let own = EntryBatch { timestamp: 7, body: entry_batch::EntryBatchPacker::default().finish() };
         let own = FollowedEntries { entries: vec![own], is_end: false };
         assert_eq!(FollowedEntries::decode(own.encode()), None);
     }

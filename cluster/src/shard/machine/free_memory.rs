@@ -7,7 +7,7 @@
 use fen_raft::Executor;
 
 /// Releases the allocator's free pages in the background. Does nothing in a simulation.
-pub(super) fn release(executor: &Executor) {
+pub(super) fn release_free_memory(executor: &Executor) {
     if executor.may_block_on_workers() {
         // If no thread can be started, the memory stays available to this process.
         drop(std::thread::Builder::new().name("fen-trim".to_owned()).spawn(trim));

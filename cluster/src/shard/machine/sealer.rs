@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 /// The number of full chunks that may be queued before the state machine blocks.
-const CHUNKS_MAX: usize = 2;
+const QUEUED_CHUNKS_MAX: usize = 2;
 /// How often a blocked state machine checks whether the disk is full.
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
+const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The state machine's handle to the background sealer.
 pub(super) struct Sealer {
@@ -60,7 +60,7 @@ impl Sealer {
             drop((done.send(result), notify_sender.try_send(number)));
             merger.offer(());
         };
-        let chunks = executor.spawn_background("fen-seal", CHUNKS_MAX, work)?;
+        let chunks = executor.spawn_background("fen-seal", QUEUED_CHUNKS_MAX, work)?;
         let (results, backlog) = (VecDeque::new(), VecDeque::new());
         Ok((
             Self {
@@ -81,7 +81,7 @@ impl Sealer {
         self.backlog.push_back(chunk);
         self.submit_backlog()?;
         while !self.backlog.is_empty() && !self.disk_space.has_waiters() {
-            match self.sealed.recv_timeout(POLL_INTERVAL) {
+            match self.sealed.recv_timeout(DISK_FULL_POLL_INTERVAL) {
                 Ok(sealed) => self.record_result(sealed),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
@@ -95,7 +95,7 @@ impl Sealer {
 
     /// Submits as many chunks as fit: one in progress and the rest queued.
     fn submit_backlog(&mut self) -> io::Result<()> {
-        while self.in_flight <= CHUNKS_MAX {
+        while self.in_flight <= QUEUED_CHUNKS_MAX {
             let Some(chunk) = self.backlog.pop_front() else { break };
             self.chunks.send(chunk)?;
             self.in_flight += 1;

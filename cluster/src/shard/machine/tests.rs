@@ -3,8 +3,8 @@
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use super::*;
-use crate::entry_batch::Packer;
-use crate::shard::cross_shard_transfer::outcome_board::Milestone;
+use crate::entry_batch::EntryBatchPacker;
+use crate::shard::cross_shard_transfer::outcome_board::TransferMilestone;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision};
 use crate::shard::kind;
 use fen_book::{
@@ -59,7 +59,7 @@ pub(crate) fn machine() -> ShardMachine {
 
 /// Applies a log entry with one command.
 pub(crate) fn apply(machine: &mut ShardMachine, index: u64, kind: u16, body: &[u8]) {
-    let mut packer = Packer::default();
+    let mut packer = EntryBatchPacker::default();
     packer.add(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });
     let time = 1_780_000_000_000_000_000 + index;
     let entry_batch = EntryBatch { timestamp: time, body: packer.finish_at(time) };
@@ -71,11 +71,11 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
     let mut machine = machine();
     apply(&mut machine, 1, kind::CREATE_ACCOUNTS, [account(customer(5))].as_bytes());
     let payment = Transfer { debit_account_id: customer(5), ..pay(3, customer(9), TransferFlags::NONE) };
-    let listener = machine.board().listen(&[(payment.id, Milestone::Decision)]);
-    apply(&mut machine, 2, steps::kind::OUT, steps::mark_cross_shard(&payment, 2).as_bytes());
+    let listener = machine.shared_outcome_board().listen(&[(payment.id, TransferMilestone::Decision)]);
+    apply(&mut machine, 2, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
     assert_eq!(listener.try_recv(), [], "the payment is still in flight");
     let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);
-    apply(&mut machine, 3, steps::kind::DECIDE, decision.as_bytes());
+    apply(&mut machine, 3, steps::kind::DECIDE_ON_SOURCE, decision.as_bytes());
     let outcomes: Vec<(usize, u16)> =
         listener.try_recv().into_iter().map(|(index, result)| (index, result.status)).collect();
     assert_eq!(outcomes, [(0, CreateTransferStatus::Created.number())]);

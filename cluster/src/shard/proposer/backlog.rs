@@ -7,12 +7,12 @@ use crate::entry_batch::BODY_BYTES_MAX;
 use std::time::Duration;
 
 /// The queueing delay beyond which a command may be shed. A call's default timeout is ten times as long.
-const DELAY_MAX: Duration = Duration::from_secs(1);
+const QUEUEING_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Returns whether to reject the command at the head of the queue. That requires enough commands behind it to
 /// fill an entry batch, if they have its size, so shedding never idles the shard and a brief stall rejects nothing.
 pub(super) fn should_shed(waited: Duration, bytes: usize, commands_behind: usize) -> bool {
-    waited > DELAY_MAX && bytes.saturating_mul(commands_behind) >= BODY_BYTES_MAX
+    waited > QUEUEING_DELAY_MAX && bytes.saturating_mul(commands_behind) >= BODY_BYTES_MAX
 }
 
 #[cfg(test)]
@@ -22,7 +22,7 @@ mod tests {
 
     /// Offers 15 commands a second for a minute to a shard that executes 5, and returns the number executed and
     /// the longest wait among them.
-    fn overload(bytes: usize) -> (usize, Duration) {
+    fn simulate_overload(bytes: usize) -> (usize, Duration) {
         let (mut queue, mut executed, mut longest) = (VecDeque::new(), 0, Duration::ZERO);
         for now in (0..300).map(|step| Duration::from_millis(200) * step) {
             queue.extend([now; 3]);
@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn threefold_overload_keeps_throughput_and_bounds_delay() {
-        assert_eq!(overload(BODY_BYTES_MAX / 8), (300, DELAY_MAX));
+        assert_eq!(simulate_overload(BODY_BYTES_MAX / 8), (300, QUEUEING_DELAY_MAX));
     }
 
     #[test]

@@ -4,13 +4,13 @@
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::shard::books::split_command::{self, SplitCommand};
-use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, STEP_MAX};
+use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
 use crate::shard::customer_records::{self, RecordsCommand};
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
 use crate::shard::lending_quotas::{self, QuotaCommand};
-use fen_access::allowed_sums::SumCommand;
-use fen_access::shard_grants::Update;
+use fen_access::allowed_sums::DailyLimitCommand;
+use fen_access::shard_grants::GrantsUpdate;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::clearing_account;
 use fen_book::loan::command::LoanCommand;
@@ -18,7 +18,7 @@ use fen_book::non_money::BODY_MAX;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Rejects any command that the state machine could not decode.
-pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
+pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
     if steps::kind::is_step(command.kind) {
         return check_step(command).map_err(ServeError::Rejected);
     }
@@ -32,26 +32,26 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
         let is_valid = id_entries::is_valid_command(command.kind, &command.body);
         return if is_valid { Ok(()) } else { reject("malformed forwarding records".to_owned()) };
     }
-    if command.kind == steps::kind::GRANTS {
+    if command.kind == steps::kind::REPLACE_GRANTS {
         let is_valid =
-            command.body.len() <= BODY_MAX && serde_json::from_slice::<Update>(&command.body).is_ok();
+            command.body.len() <= BODY_MAX && serde_json::from_slice::<GrantsUpdate>(&command.body).is_ok();
         return if is_valid { Ok(()) } else { reject("malformed grants update".to_owned()) };
     }
-    if command.kind == steps::kind::DAY_SUM {
-        let is_valid =
-            command.body.len() <= BODY_MAX && serde_json::from_slice::<SumCommand>(&command.body).is_ok();
+    if command.kind == steps::kind::DAILY_ALLOWANCE {
+        let is_valid = command.body.len() <= BODY_MAX
+            && serde_json::from_slice::<DailyLimitCommand>(&command.body).is_ok();
         return if is_valid { Ok(()) } else { reject("malformed daily total command".to_owned()) };
     }
-    if command.kind == customer_records::KIND {
+    if command.kind == customer_records::RECORDS_COMMAND_KIND {
         let is_valid =
             command.body.len() <= BODY_BYTES_MAX && RecordsCommand::decode(&command.body).is_some();
         return if is_valid { Ok(()) } else { reject("malformed customer command".to_owned()) };
     }
-    if command.kind == lending_quotas::KIND {
+    if command.kind == lending_quotas::QUOTA_COMMAND_KIND {
         let is_valid = serde_json::from_slice::<QuotaCommand>(&command.body).is_ok();
         return if is_valid { Ok(()) } else { reject("malformed quota command".to_owned()) };
     }
-    if command.kind == steps::kind::BEHAVE {
+    if command.kind == steps::kind::ACTIVATE_BEHAVIOUR {
         return if command.body.len() == 2 {
             Ok(())
         } else {
@@ -85,34 +85,41 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
     }
 }
 
-/// Like [`check`], for cross-shard steps.
+/// Like [`check_command_decodes`], for cross-shard steps.
 fn check_step(command: &PackedCommand) -> Result<(), String> {
     let malformed = || "malformed cross-shard step".to_owned();
     let ((source, target), rest) =
         (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));
     let (steps, max) = match command.kind {
-        steps::kind::OUT => {
-            let events = steps::each::<Transfer>(&command.body).ok_or_else(malformed)?;
+        steps::kind::RESERVE_ON_SOURCE => {
+            let events = steps::iter_unaligned_records::<Transfer>(&command.body).ok_or_else(malformed)?;
             (events.len(), EVENTS_MAX)
         }
-        steps::kind::IN | steps::kind::ABANDON => {
-            let mut legs = rest.and_then(steps::each::<Transfer>).ok_or_else(malformed)?;
+        steps::kind::APPLY_LEG_ON_TARGET | steps::kind::ABANDON_LEG_ON_TARGET => {
+            let mut legs = rest.and_then(steps::iter_unaligned_records::<Transfer>).ok_or_else(malformed)?;
             let count = legs.len();
             if legs.any(|leg| clearing_account(source, target, leg.ledger).is_none()) {
                 return Err(malformed());
             }
-            (count, STEP_MAX)
+            (count, TRANSFERS_PER_STEP_MAX)
         }
-        steps::kind::DECIDE => {
-            let mut verdicts = steps::each::<LegDecision>(&command.body).ok_or_else(malformed)?;
+        steps::kind::DECIDE_ON_SOURCE => {
+            let mut verdicts =
+                steps::iter_unaligned_records::<LegDecision>(&command.body).ok_or_else(malformed)?;
             let count = verdicts.len();
             if verdicts.any(|verdict| verdict.status().is_none()) {
                 return Err(malformed());
             }
-            (count, STEP_MAX)
+            (count, TRANSFERS_PER_STEP_MAX)
         }
-        steps::kind::END => (rest.and_then(steps::each::<LegEnd>).ok_or_else(malformed)?.len(), STEP_MAX),
-        _ended => (steps::each::<TransferId>(&command.body).ok_or_else(malformed)?.len(), STEP_MAX),
+        steps::kind::END_LEG_ON_TARGET => (
+            rest.and_then(steps::iter_unaligned_records::<LegEnd>).ok_or_else(malformed)?.len(),
+            TRANSFERS_PER_STEP_MAX,
+        ),
+        _ended => (
+            steps::iter_unaligned_records::<TransferId>(&command.body).ok_or_else(malformed)?.len(),
+            TRANSFERS_PER_STEP_MAX,
+        ),
     };
     if steps > max { Err(format!("{steps} steps exceed the maximum of {max} per command")) } else { Ok(()) }
 }

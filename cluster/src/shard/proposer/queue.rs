@@ -3,14 +3,14 @@
 //! A step completes work that was already admitted. If steps waited behind all new commands, an overloaded shard
 //! would delay them beyond their timeout, and the retries of the waiting clients would keep it overloaded.
 //!
-//! **Invariant.** While both queues have commands, steps get [`STEP_SHARE`] bytes of the log for each byte of
+//! **Invariant.** While both queues have commands, steps get [`CROSS_SHARD_STEP_WEIGHT`] bytes of the log for each byte of
 //! clients' commands, so neither queue starves. Each queue is served in order.
 
 use tokio::sync::mpsc;
 
 /// The steps of a transfer take 1.4 times the bytes of the command that starts it. The rest is for shards that
 /// receive more than they send.
-const STEP_SHARE: usize = 4;
+const CROSS_SHARD_STEP_WEIGHT: usize = 4;
 /// The fixed cost of a command, in bytes.
 const COMMAND_OVERHEAD_BYTES: usize = 128;
 
@@ -52,7 +52,7 @@ impl<T> CommandQueues<T> {
         let (queue, bytes, weight) = if self.step_bytes <= self.client_bytes {
             (&mut self.steps, &mut self.step_bytes, 1)
         } else {
-            (&mut self.clients, &mut self.client_bytes, STEP_SHARE)
+            (&mut self.clients, &mut self.client_bytes, CROSS_SHARD_STEP_WEIGHT)
         };
         let command = queue.try_recv().ok()?;
         *bytes += ((self.bytes_of)(&command) + COMMAND_OVERHEAD_BYTES) * weight;
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     /// Queues clients' commands and then steps with these sizes, and returns the order in which they are taken.
-    fn order(client_sizes: &[usize], step_sizes: &[usize]) -> String {
+    fn dequeue_order(client_sizes: &[usize], step_sizes: &[usize]) -> String {
         let fill = |label: char, sizes: &[usize]| {
             let (sender, receiver) = mpsc::channel(16);
             for size in sizes {
@@ -93,11 +93,11 @@ mod tests {
 
     #[test]
     fn steps_overtake_a_backlog_of_clients() {
-        assert_eq!(order(&[1 << 20; 4], &[4_096; 6]), "scsssssccc");
+        assert_eq!(dequeue_order(&[1 << 20; 4], &[4_096; 6]), "scsssssccc");
     }
 
     #[test]
     fn a_backlog_of_steps_does_not_starve_clients() {
-        assert_eq!(order(&[4_096; 3], &[4_096; 12]), "scsssscsssscsss");
+        assert_eq!(dequeue_order(&[4_096; 3], &[4_096; 12]), "scsssscsssscsss");
     }
 }

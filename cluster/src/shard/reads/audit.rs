@@ -3,7 +3,7 @@
 //! Sealed history is summed off the state machine's thread, however long that takes. Then commands are
 //! blocked while the newer records are added and the book is compared with the totals.
 
-use super::{ShardReader, encoded, totals, totals_message};
+use super::{ShardReader, encoded, totals_message, trial_balance};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use crate::shard::audit_cache::{SealedTotals, SharedSealedAudit};
@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 /// How long to wait for the log entry at which an audit is requested.
-const ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
+const AUDIT_LOG_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl ShardReader<'_> {
     /// Sums sealed history in preparation for later audits.
@@ -82,7 +82,7 @@ impl ShardReader<'_> {
         };
         let audit = match audit {
             Some(audit) => audit,
-            None => self.read_state(move |machine| finish(machine, &sealed)).await?,
+            None => self.read_state(move |machine| finish_replica_audit(machine, &sealed)).await?,
         };
         if !audit.faults.is_empty() {
             self.proposer.repair_signal().notify_one();
@@ -98,17 +98,18 @@ impl ShardReader<'_> {
         let (sender, receiver) = oneshot::channel();
         let sealed = sealed.clone();
         // The caller may have gone.
-        let callback = Box::new(move |machine: &ShardMachine| drop(sender.send(finish(machine, &sealed))));
+        let callback =
+            Box::new(move |machine: &ShardMachine| drop(sender.send(finish_replica_audit(machine, &sealed))));
         let is_pending =
             self.proposer.group().read_local(move |machine| machine.read_after(index, callback)).await?;
         if !is_pending {
             return Ok(None);
         }
-        Ok(tokio::time::timeout(ENTRY_TIMEOUT, receiver).await.ok().and_then(Result::ok))
+        Ok(tokio::time::timeout(AUDIT_LOG_ENTRY_TIMEOUT, receiver).await.ok().and_then(Result::ok))
     }
 }
 
-fn finish(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAudit {
+fn finish_replica_audit(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAudit {
     let audit = sealed.lock().unwrap_or_else(PoisonError::into_inner).finish(machine.shard());
     audit_message(machine.books(), &audit)
 }
@@ -117,7 +118,7 @@ fn finish(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAud
 fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     let shard = books.shard();
     let internal_accounts =
-        totals(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
+        trial_balance(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
     let internal_accounts: BTreeMap<u32, u64> = internal_accounts.collect();
     let message = |(ledger, totals): (&u32, &LedgerTotals)| {
         totals_message(*ledger, totals, internal_accounts.get(ledger).copied().unwrap_or(0))
@@ -142,7 +143,7 @@ fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
 pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansReply {
     let shard = books.shard();
     let loans = u32::try_from(shard.book().loans().len()).unwrap_or(u32::MAX);
-    let findings = shard.book().loans().findings(shard.book().accounts(), first, AUDIT_BATCH_LOANS);
+    let findings = shard.book().loans().review_loans(shard.book().accounts(), first, AUDIT_BATCH_LOANS);
     wire::VerifyLoansReply {
         next: first.saturating_add(AUDIT_BATCH_LOANS).min(loans),
         faults: shard.audit_loan_states(first),

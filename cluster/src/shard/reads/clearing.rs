@@ -3,7 +3,7 @@
 
 use super::{ShardReader, encoded};
 use crate::error::ServeError;
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::tally::{AccountTotals, ClearingTally};
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -46,7 +46,7 @@ fn settled_totals(
 }
 
 /// Returns the totals of this shard's parts of the clearing accounts.
-fn parts(
+fn clearing_account_totals(
     tally: &ClearingTally,
     past: &impl Past,
     accounts: Vec<wire::Account>,
@@ -74,13 +74,18 @@ impl ShardReader<'_> {
             .proposer
             .group()
             .read_local(|machine| {
-                let is_in_flight = |open: &&CrossShardTransfer| open.stage() != Stage::Reserved;
-                (machine.books().cross_shard_transfers().iter().filter(is_in_flight).count(), machine.cut())
+                let is_in_flight = |open: &&CrossShardTransfer| open.stage() != CrossShardStage::Reserved;
+                (
+                    machine.books().cross_shard_transfers().iter().filter(is_in_flight).count(),
+                    machine.cross_shard_cut(),
+                )
             })
             .await?;
         let range = (self.own_history_start().await?, Timestamp::new(cut.clock));
-        let (tally, accounts) = (self.proposer.tally().clone(), cut.accounts.clone());
-        let parts = self.history(move |past| parts(&tally, past, accounts, range)).await?;
+        let (tally, accounts) = (self.proposer.clearing_tally().clone(), cut.accounts.clone());
+        let parts = self
+            .run_history_query(move |past| clearing_account_totals(&tally, past, accounts, range))
+            .await?;
         let in_flight = u64::try_from(in_flight).unwrap_or(u64::MAX);
         Ok(encoded(&wire::ClearingPart { accounts: parts, under_way: in_flight, cut: Some(cut) }))
     }

@@ -32,7 +32,7 @@ pub(super) fn exclude_internal_steps(
 ) -> LedgerResult<()> {
     if let Some(account) = request.account_id {
         if !is_clearing(account) {
-            let mut steps = Exclusions::new(request);
+            let mut steps = TurnoverExclusions::new(request);
             steps.scan_account(past, account, LegHandling::Count)?;
             steps.subtract_from(past, turnovers)?;
         }
@@ -44,7 +44,7 @@ pub(super) fn exclude_internal_steps(
         let request = clearing.filter(|account| ledgers.contains(&account.ledger.get()));
         request.map(|account| account.id).collect::<Vec<_>>()
     })?;
-    let mut steps = Exclusions::new(request);
+    let mut steps = TurnoverExclusions::new(request);
     for account in accounts {
         steps.scan_account(past, account, LegHandling::Exclude)?;
     }
@@ -59,17 +59,17 @@ enum LegHandling {
     Exclude,
 }
 
-type CodeKey = (Option<BusinessDate>, u32, u16);
+type TurnoverGroupKey = (Option<BusinessDate>, u32, u16);
 
 /// Accumulates the amounts to exclude.
-struct Exclusions<'a> {
+struct TurnoverExclusions<'a> {
     request: &'a TurnoverQuery,
-    excluded: BTreeMap<CodeKey, Turnover>,
+    excluded: BTreeMap<TurnoverGroupKey, Turnover>,
     /// Reservations against clearing whose post or void has not been seen yet.
-    open: BTreeMap<TransferId, (CodeKey, Amount)>,
+    open: BTreeMap<TransferId, (TurnoverGroupKey, Amount)>,
 }
 
-impl<'a> Exclusions<'a> {
+impl<'a> TurnoverExclusions<'a> {
     fn new(request: &'a TurnoverQuery) -> Self {
         Self { request, excluded: BTreeMap::new(), open: BTreeMap::new() }
     }
@@ -126,7 +126,7 @@ impl<'a> Exclusions<'a> {
         }
     }
 
-    fn exclude_reservation(&mut self, key: CodeKey, amount: Amount) {
+    fn exclude_reservation(&mut self, key: TurnoverGroupKey, amount: Amount) {
         let line = self.excluded.entry(key).or_default();
         line.reserved_count += 1;
         line.reserved.add(amount);

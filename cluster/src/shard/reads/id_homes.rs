@@ -3,23 +3,28 @@
 
 use super::ShardReader;
 use crate::error::ServeError;
-use crate::shard::id_entries::{self, BackfillStage, IdEntry, Presence, Purpose};
+use crate::shard::id_entries::{self, BackfillStage, IdEntry, IdPresence, IdQueryPurpose};
 use bytes::Bytes;
 
 impl ShardReader<'_> {
     pub(super) async fn locate_ids(&self, query: Bytes) -> Result<Bytes, ServeError> {
-        let queries = id_entries::decode::<Purpose>(&query);
+        let queries = id_entries::decode::<IdQueryPurpose>(&query);
         let queries = queries.ok_or_else(|| ServeError::Rejected("malformed list of ids".to_owned()))?;
         // Check announcements first: an id that is no longer announced is in the ledger, or must be claimed
         // again before it is used.
-        let announced = self.proposer.announced();
-        let is_announced =
-            |query: &IdEntry<Purpose>| query.code == Purpose::Probe && announced.contains(&query.object);
+        let announced = self.proposer.announced_ids();
+        let is_announced = |query: &IdEntry<IdQueryPurpose>| {
+            query.code == IdQueryPurpose::Probe && announced.contains(&query.object)
+        };
         let are_announced: Vec<bool> = queries.iter().map(is_announced).collect();
         let listing = self.read_state(move |machine| {
             let books = machine.books();
-            let presence = |(query, is_announced): (IdEntry<Purpose>, bool)| {
-                if is_announced { query.with_code(Presence::Announced) } else { books.presence(query.object) }
+            let presence = |(query, is_announced): (IdEntry<IdQueryPurpose>, bool)| {
+                if is_announced {
+                    query.with_code(IdPresence::Announced)
+                } else {
+                    books.id_presence(query.object)
+                }
             };
             let entries = queries.into_iter().zip(are_announced).map(presence);
             books.serves_queries(&[]).then(|| books.listing(entries.collect()))
@@ -30,7 +35,7 @@ impl ShardReader<'_> {
     /// Returns a page of the objects that may lack a forwarding record.
     pub(super) async fn unrecorded_ids(&self, page: u64) -> Result<Bytes, ServeError> {
         // A command that was checked before the upgrade could create its objects after the scan.
-        let has_earlier_commands = self.proposer.announced().has_unrecorded_commands();
+        let has_earlier_commands = self.proposer.announced_ids().has_unrecorded_commands();
         let page = usize::try_from(page).unwrap_or(usize::MAX);
         let listing = self.read_state(move |machine| {
             let books = machine.books();

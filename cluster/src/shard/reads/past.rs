@@ -85,7 +85,7 @@ impl ShardReader<'_> {
     }
 
     /// Runs a history query.
-    pub(super) async fn history<T: Send + 'static>(
+    pub(super) async fn run_history_query<T: Send + 'static>(
         &self,
         query: impl FnOnce(&ShardHistory<'_>) -> LedgerResult<T> + Send + 'static,
     ) -> Result<T, ServeError> {
@@ -121,7 +121,7 @@ impl Proposer {
         should_continue: impl Fn() -> bool + Send + 'static,
     ) -> Result<Option<BrokenIndex>, ServeError> {
         let reader = ShardReader { proposer: self, from: ReadFrom::Replica };
-        let task = reader.history(move |past| {
+        let task = reader.run_history_query(move |past| {
             Ok(match lookup::feed(past, &index, &should_continue) {
                 Err(IndexUpdateError::Broken(broken)) => Some(broken),
                 // Unreadable records are retried later. Until then, searches scan the history directly.

@@ -26,16 +26,16 @@ fn excerpt_message(excerpt: &Excerpt) -> wire::Excerpt {
 }
 
 impl ShardReader<'_> {
-    pub(super) async fn head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn read_history_head(&self, message: wire::HeadsRequest) -> Result<Bytes, ServeError> {
         let content = if message.books { Content::TotalsAndBooks } else { Content::Totals };
-        let head = self.history(move |past| proof::history_head(past, 0, content)).await?;
+        let head = self.run_history_query(move |past| proof::history_head(past, 0, content)).await?;
         Ok(encoded(&proofs::head_message(self.proposer.group().id().0, &head)))
     }
 
-    pub(super) async fn inclusion(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn inclusion_proof(&self, message: wire::InclusionRequest) -> Result<Bytes, ServeError> {
         let wire::InclusionRequest { size, with_caller, is_order, .. } = message;
         let id = TransferId::new(records::wide(message.transfer_id));
-        let reply = self.history(move |past| {
+        let reply = self.run_history_query(move |past| {
             let mut tree = proof::record_tree(past)?;
             let mut reply = wire::InclusionReply { records: tree.size(), ..wire::InclusionReply::default() };
             if is_order {
@@ -68,9 +68,12 @@ impl ShardReader<'_> {
         Ok(encoded(&reply.await?))
     }
 
-    pub(super) async fn consistency(&self, message: wire::ConsistencyRequest) -> Result<Bytes, ServeError> {
+    pub(super) async fn consistency_proof(
+        &self,
+        message: wire::ConsistencyRequest,
+    ) -> Result<Bytes, ServeError> {
         let wire::ConsistencyRequest { older, newer, .. } = message;
-        let reply = self.history(move |past| {
+        let reply = self.run_history_query(move |past| {
             let mut tree = proof::record_tree(past)?;
             let (older_root, newer_root) = (hash_bytes(tree.root(older)?), hash_bytes(tree.root(newer)?));
             let path = tree.consistency(older, newer)?.unwrap_or_default();

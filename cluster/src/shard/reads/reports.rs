@@ -19,7 +19,7 @@ use fen_ledger::{
 use std::time::Duration;
 
 /// How long a shard waits for new changes before returning an empty feed page.
-const FEED_WAIT: Duration = Duration::from_millis(500);
+const FEED_LONG_POLL_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl ShardReader<'_> {
     pub(super) async fn statement(&self, message: wire::StatementRequest) -> Result<Bytes, ServeError> {
@@ -31,7 +31,7 @@ impl ShardReader<'_> {
         let page = if home(account) == Home::Everywhere {
             self.part_of_statement(request).await?
         } else {
-            let page = self.history(move |past| statement::statement(past, &request)).await?;
+            let page = self.run_history_query(move |past| statement::statement(past, &request)).await?;
             self.check_still_served(account).await?;
             page
         };
@@ -50,20 +50,20 @@ impl ShardReader<'_> {
     pub(super) async fn submitted_by(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
             ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
-        encode_json(&self.history(move |past| actor::requested_by(past, &ids)).await?)
+        encode_json(&self.run_history_query(move |past| actor::requested_by(past, &ids)).await?)
     }
 
     /// Returns the callers that opened the given accounts, according to this shard's history.
     pub(super) async fn opened_by(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<AccountId> =
             ids.ids.into_iter().map(|id| AccountId::new(records::wide(Some(id)))).collect();
-        encode_json(&self.history(move |past| actor::opened_by(past, &ids)).await?)
+        encode_json(&self.run_history_query(move |past| actor::opened_by(past, &ids)).await?)
     }
 
     /// Returns this shard's part of the statement of an internal bank account.
     async fn part_of_statement(&self, request: StatementQuery) -> Result<Option<Statement>, ServeError> {
         let begin = self.own_history_start().await?;
-        let page = self.history(move |past| {
+        let page = self.run_history_query(move |past| {
             let period = restrict_period(past, request.period, begin)?;
             let range = booked_in(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
             Ok(statement::statement(past, &StatementQuery { period, ..request })?.map(|page| (page, range)))
@@ -96,7 +96,7 @@ impl ShardReader<'_> {
         let (loan, direction, limit) = statements::read_loan_statement_request(&message);
         let search =
             move |past: &ShardHistory<'_>| loan_postings::loan_postings(past, loan, direction, limit);
-        let postings = self.history(search).await?;
+        let postings = self.run_history_query(search).await?;
         let posting = |transfer: &fen_book::Transfer| wire::LoanPosting {
             event: loan_posting(transfer).unwrap_or_default().to_owned(),
             transfer: Some(records::transfer_message(transfer)),
@@ -117,14 +117,19 @@ impl ShardReader<'_> {
                     .await?;
                 let summarise = move |snapshot: &as_of::AsOf<'_>| {
                     let as_of_time = snapshot.close();
-                    let Some(slot_ownership) = &slot_ownership else { return part(snapshot.accounts()) };
-                    let visible =
-                        snapshot.accounts().filter(|account| slot_ownership.reports(account.id, as_of_time));
-                    part(visible.map(|account| slot_ownership.reported_account(account, as_of_time)))
+                    let Some(slot_ownership) = &slot_ownership else {
+                        return summarise_shard_accounts(snapshot.accounts());
+                    };
+                    let visible = snapshot
+                        .accounts()
+                        .filter(|account| slot_ownership.reports_account_at(account.id, as_of_time));
+                    summarise_shard_accounts(
+                        visible.map(|account| slot_ownership.reported_account(account, as_of_time)),
+                    )
                 };
-                self.history(move |past| as_of::read_as_of(past, date, summarise)).await?
+                self.run_history_query(move |past| as_of::read_as_of(past, date, summarise)).await?
             }
-            None => self.read_state(|machine| part(machine.books().accounts())).await?,
+            None => self.read_state(|machine| summarise_shard_accounts(machine.books().accounts())).await?,
         };
         Ok(encoded(&part))
     }
@@ -141,12 +146,12 @@ impl ShardReader<'_> {
         let group = self.proposer.group();
         let applied = group.status().applied;
         let page = move |past: &ShardHistory<'_>| Ok(deduplicate_cross_shard(page(past)?));
-        let mut feed_page = self.history(page).await?;
+        let mut feed_page = self.run_history_query(page).await?;
         let has_changes = feed_page.next != request.from || !feed_page.gaps.is_empty();
         if message.follow && !has_changes && feed_page.is_end {
-            let advanced = group.wait_for(FEED_WAIT, |status| status.applied > applied).await;
+            let advanced = group.wait_for(FEED_LONG_POLL_TIMEOUT, |status| status.applied > applied).await;
             if advanced.is_ok() {
-                feed_page = self.history(page).await?;
+                feed_page = self.run_history_query(page).await?;
             }
         }
         Ok(encoded(&feed::feed_page_message(group.id().0, &feed_page)))
@@ -166,17 +171,19 @@ impl ShardReader<'_> {
     }
 
     pub(super) async fn run_report(&self, report: Report) -> Result<Bytes, ServeError> {
-        let found = match report.home() {
+        let found = match report.routing_account() {
             Some(account) => {
                 self.read_for_accounts(vec![account], move |books, _accounts| {
-                    report.answer(books.shard().book())
+                    report.compute_results(books.shard().book())
                 })
                 .await?
             }
-            None => self.read_state(move |machine| report.answer(machine.shard().book())).await?,
+            None => self.read_state(move |machine| report.compute_results(machine.shard().book())).await?,
         };
         let document = |found: Option<RawJson>| wire::FoundLoan { json: found.map(|document| document.0) };
-        Ok(encoded(&wire::LoanDocuments { found: found.documents().into_iter().map(document).collect() }))
+        Ok(encoded(&wire::LoanDocuments {
+            found: found.to_json_documents().into_iter().map(document).collect(),
+        }))
     }
 
     pub(super) async fn day_end_status(&self) -> Result<Bytes, ServeError> {
@@ -199,7 +206,7 @@ fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
 
 /// Sums customer accounts, and returns internal bank accounts individually because their parts must be netted
 /// first.
-fn part(accounts: impl Iterator<Item = Account>) -> wire::GeneralLedgerPart {
+fn summarise_shard_accounts(accounts: impl Iterator<Item = Account>) -> wire::GeneralLedgerPart {
     let (mut balance, mut internal_accounts) = (TrialBalance::default(), Vec::new());
     for account in accounts {
         if home(account.id) == Home::Everywhere {

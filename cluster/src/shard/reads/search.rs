@@ -34,7 +34,7 @@ impl ShardReader<'_> {
             let timestamp = remaining_bounds(&searching::booked_in(past, period)?, search.direction, after);
             searching::transfers(past, &TransferSearch { timestamp, ..search })
         };
-        let found = self.history(find).await?;
+        let found = self.run_history_query(find).await?;
         let client_view = found.transfers.iter().map(as_submitted);
         let transfers = client_view.map(|transfer| records::transfer_message(&transfer)).collect();
         let errors = found.faults.iter().map(ToString::to_string).collect();
@@ -54,7 +54,7 @@ impl ShardReader<'_> {
                 if search.customer.is_some() { Vec::new() } else { internal_account_parts(past, &search)? };
             Ok((found, internal_parts, booked))
         };
-        let (accounts, mut internal_parts, booked) = self.history(find).await?;
+        let (accounts, mut internal_parts, booked) = self.run_history_query(find).await?;
         let slot_ownership =
             self.proposer.group().read_local(|machine| machine.books().slot_ownership().cloned()).await?;
         if let Some(slot_ownership) = slot_ownership {
@@ -85,7 +85,7 @@ impl ShardReader<'_> {
             cross_shard_turnover::exclude_internal_steps(past, &request, &mut found)?;
             Ok(found)
         };
-        let sums = self.history(sums).await?;
+        let sums = self.run_history_query(sums).await?;
         if let Some(customer) = customer {
             self.check_still_served(customer).await?;
         }
@@ -100,14 +100,15 @@ impl ShardReader<'_> {
         if let Some(shard_split) = shard_split.await? {
             cursor.from = cursor.from.max(RecordNumber::new(shard_split.records));
         }
-        let page = self.history(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
+        let page =
+            self.run_history_query(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
         Ok(encoded(&export::export_part_message(self.proposer.group().id().0, &page)))
     }
 
     pub(super) async fn archive(&self, before: i32, to: Option<String>) -> Result<Bytes, ServeError> {
         let date = BusinessDate::new(before);
         let links = to.map(|to| (self.proposer.archive_paths(Path::new(&to)), to));
-        let moved = self.history(move |past| {
+        let moved = self.run_history_query(move |past| {
             if let Some((Some((current_path, new_path)), to)) = &links
                 && let Err(error) = redirect_archive(current_path, new_path, Path::new(to))
             {

@@ -15,13 +15,13 @@ use std::io;
 
 const MAGIC: &[u8; 8] = b"FENPICT1";
 /// Size of the fixed prefix, which determines the length of the contents list.
-pub(crate) const HEAD_BYTES: usize = 24;
-const SEGMENT_BYTES: usize = 48;
+pub(crate) const CONTENTS_PREFIX_BYTES: usize = 24;
+const SEGMENT_ENTRY_BYTES: usize = 48;
 const PAGE_ID_BYTES: usize = 24;
 
 /// A snapshot's contents list. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Contents {
+pub(crate) struct SnapshotContents {
     /// The checkpoint's header, including the log mark.
     pub(crate) header: Bytes,
     /// The segments of the sealed journal, in order.
@@ -73,16 +73,21 @@ pub(super) fn unpack_page_id(number: u64) -> Option<PageId> {
 /// Returns the length of the contents list that starts with these bytes, or `None` if they are too short or
 /// have the wrong magic number.
 pub(crate) fn contents_length_of(mut head: &[u8]) -> Option<u64> {
-    if head.len() < HEAD_BYTES || !head.starts_with(MAGIC) {
+    if head.len() < CONTENTS_PREFIX_BYTES || !head.starts_with(MAGIC) {
         return None;
     }
     head.advance(MAGIC.len());
     let mut count = || u64::from(head.get_u32_le());
     let (header, segments, pages) = (count(), count(), count());
-    Some(HEAD_BYTES as u64 + header + segments * SEGMENT_BYTES as u64 + pages * PAGE_ID_BYTES as u64)
+    Some(
+        CONTENTS_PREFIX_BYTES as u64
+            + header
+            + segments * SEGMENT_ENTRY_BYTES as u64
+            + pages * PAGE_ID_BYTES as u64,
+    )
 }
 
-impl Contents {
+impl SnapshotContents {
     /// Returns the parts that follow the contents list in a snapshot: the pages, then the segments.
     pub(crate) fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         let pages = self.pages.iter().map(|page| SnapshotPart { hash: page.hash, bytes: PAGE_BYTES as u64 });
@@ -103,8 +108,8 @@ impl Contents {
 
     /// Encodes the contents list.
     pub(super) fn encode(&self) -> Bytes {
-        let parts = self.segments.len() * SEGMENT_BYTES + self.pages.len() * PAGE_ID_BYTES;
-        let mut bytes = BytesMut::with_capacity(HEAD_BYTES + self.header.len() + parts);
+        let parts = self.segments.len() * SEGMENT_ENTRY_BYTES + self.pages.len() * PAGE_ID_BYTES;
+        let mut bytes = BytesMut::with_capacity(CONTENTS_PREFIX_BYTES + self.header.len() + parts);
         let count = |count: usize| u32::try_from(count).expect("a checkpoint has fewer than 2^32 parts");
         bytes.put_slice(MAGIC);
         bytes.put_u32_le(count(self.header.len()));
@@ -129,13 +134,14 @@ impl Contents {
 
     /// Decodes a contents list. Returns `None` if the bytes are malformed.
     pub(crate) fn decode(mut bytes: Bytes) -> Option<Self> {
-        if bytes.len() < HEAD_BYTES || &bytes.split_to(MAGIC.len())[..] != MAGIC {
+        if bytes.len() < CONTENTS_PREFIX_BYTES || &bytes.split_to(MAGIC.len())[..] != MAGIC {
             return None;
         }
         let mut count = || usize::try_from(bytes.get_u32_le()).ok();
         let (header, segments, pages) = (count()?, count()?, count()?);
         bytes.advance(4);
-        let parts = segments.checked_mul(SEGMENT_BYTES)?.checked_add(pages.checked_mul(PAGE_ID_BYTES)?)?;
+        let parts =
+            segments.checked_mul(SEGMENT_ENTRY_BYTES)?.checked_add(pages.checked_mul(PAGE_ID_BYTES)?)?;
         if header > HEADER_BYTES_MAX || bytes.len() != header.checked_add(parts)? {
             return None;
         }
@@ -155,7 +161,7 @@ impl Contents {
             part.copy_to_slice(&mut hash);
             PagePart { id, hash }
         };
-        let segments = (0..segments).map(|_| segment(bytes.split_to(SEGMENT_BYTES))).collect();
+        let segments = (0..segments).map(|_| segment(bytes.split_to(SEGMENT_ENTRY_BYTES))).collect();
         let pages = (0..pages).map(|_| page(bytes.split_to(PAGE_ID_BYTES))).collect();
         Some(Self { header, segments, pages })
     }
@@ -167,19 +173,19 @@ mod tests {
 
     #[test]
     fn contents_round_trip_and_wrong_lengths_are_rejected() {
-        let contents = Contents {
+        let contents = SnapshotContents {
             header: Bytes::from_static(b"head"),
             segments: vec![SegmentPart { number: 0, hash: SegmentHash::of(b"a"), size: 7 }],
             pages: vec![PagePart { id: PageId { table: 256, page: 9 }, hash: [3; 16] }; 2],
         };
         let bytes = contents.encode();
-        assert_eq!(Contents::decode(bytes.clone()), Some(contents.clone()));
-        assert_eq!(contents_length_of(&bytes[..HEAD_BYTES]), Some(bytes.len() as u64));
+        assert_eq!(SnapshotContents::decode(bytes.clone()), Some(contents.clone()));
+        assert_eq!(contents_length_of(&bytes[..CONTENTS_PREFIX_BYTES]), Some(bytes.len() as u64));
         for cut in 0..bytes.len() {
-            assert_eq!(Contents::decode(bytes.slice(..cut)), None, "truncated at {cut}");
+            assert_eq!(SnapshotContents::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }
         let extended = [&bytes[..], &[0]].concat();
-        assert_eq!(Contents::decode(Bytes::from(extended)), None);
+        assert_eq!(SnapshotContents::decode(Bytes::from(extended)), None);
         let id = contents.pages[0].id;
         assert_eq!(unpack_page_id(pack_page_id(id)), Some(id));
     }

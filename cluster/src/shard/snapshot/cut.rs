@@ -2,7 +2,7 @@
 //! check the snapshots of several shards against each other (`gateway/clearing_check.rs`).
 
 use crate::shard::books::ShardLedger;
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, clearing_account, is_clearing, step_id};
 use fen_book::{AccountSlot, Amount};
@@ -36,14 +36,14 @@ impl ClearingSlots {
             steps: books
                 .cross_shard_transfers()
                 .iter()
-                .filter_map(|transfer| step(transfer, books.number()))
+                .filter_map(|transfer| in_flight_cut_step(transfer, books.number()))
                 .collect(),
         }
     }
 }
 
 /// Returns the step that the other shard may already have taken, if it moves money.
-fn step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
+fn in_flight_cut_step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
     let requested = &transfer.transfer;
     let account = clearing_account(transfer.source(local_shard), transfer.target, requested.ledger)?;
     let account = records::halves(account.get());
@@ -52,9 +52,9 @@ fn step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep
         return Some(wire::CutStep { account, record, posted: None, leg: record });
     }
     let (step, posted) = match transfer.stage() {
-        Stage::Out if !transfer.is_reservation() => (Step::Leg, None),
-        Stage::Posting => (Step::LegEnd, Some(transfer.posted)),
-        Stage::Out | Stage::Reserved | Stage::Voiding => return None,
+        CrossShardStage::Out if !transfer.is_reservation() => (Step::Leg, None),
+        CrossShardStage::Posting => (Step::LegEnd, Some(transfer.posted)),
+        CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => return None,
     };
     Some(wire::CutStep {
         account,

@@ -2,7 +2,9 @@
 
 use crate::shard;
 use crate::shard::shard_dir::ShardDir;
-use crate::shard::snapshot::{Contents, HEAD_BYTES, PagePart, SegmentPart, contents_length_of};
+use crate::shard::snapshot::{
+    CONTENTS_PREFIX_BYTES, PagePart, SegmentPart, SnapshotContents, contents_length_of,
+};
 use bytes::Bytes;
 use fen_ledger::checkpoint;
 use fen_raft::{SnapshotMark, SnapshotPart, StateSnapshotContent};
@@ -20,7 +22,7 @@ fn invalid_snapshot(detail: &str) -> io::Error {
 }
 
 /// Returns whether an error means that the disk is full, rather than that data is corrupt.
-pub(crate) fn is_full(kind: io::ErrorKind) -> bool {
+pub(crate) fn is_disk_full(kind: io::ErrorKind) -> bool {
     matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
@@ -44,8 +46,8 @@ pub(crate) fn contents_length(head: &[u8]) -> io::Result<usize> {
 }
 
 /// Decodes the contents list at the start of a snapshot.
-pub(crate) fn read_contents(bytes: Bytes) -> io::Result<Contents> {
-    Contents::decode(bytes).ok_or_else(|| invalid_snapshot("malformed contents list"))
+pub(crate) fn read_contents(bytes: Bytes) -> io::Result<SnapshotContents> {
+    SnapshotContents::decode(bytes).ok_or_else(|| invalid_snapshot("malformed contents list"))
 }
 
 /// Turns a snapshot of one shard into the start of another shard's log.
@@ -59,13 +61,13 @@ pub(crate) trait SnapshotRewrite {
 /// Durably writes a snapshot's checkpoint into an empty shard directory, and adds the missing segments to the
 /// journal. With `copy`, the ledger belongs to another group from then on. Parts that do not match
 /// their hash are rejected.
-pub(crate) fn unpack(
+pub(crate) fn unpack_snapshot(
     content: &dyn StateSnapshotContent,
     target_dir: &ShardDir,
     journal: &Journal,
     copy: Option<&dyn SnapshotRewrite>,
 ) -> io::Result<()> {
-    let mut head = vec![0; HEAD_BYTES];
+    let mut head = vec![0; CONTENTS_PREFIX_BYTES];
     content.read(0, &mut head)?;
     let mut listing = vec![0; contents_length(&head)?];
     content.read(0, &mut listing)?;
@@ -75,7 +77,7 @@ pub(crate) fn unpack(
     if let Some(copy) = copy {
         shard::set_meta(&mut header, copy.mark())?;
     }
-    let mut store = target_dir.store()?;
+    let mut store = target_dir.open_checkpoint_store()?;
     let tables = contents.pages.iter().map(|page| page.id.table);
     let mut draft = checkpoint::draft(&mut store, tables).map_err(from_checkpoint_error)?;
     let mut page = vec![0; PAGE_BYTES];

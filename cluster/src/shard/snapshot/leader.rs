@@ -1,11 +1,11 @@
 //! The shard leader's part in a snapshot of all shards: the phases described in `snapshot.rs`, each of which
 //! is idempotent.
 //!
-//! **Invariants.** A leader pauses for at most [`PAUSE_MAX`], even if it is never resumed. Pausing for one
+//! **Invariants.** A leader pauses for at most [`CROSS_SHARD_PAUSE_MAX`], even if it is never resumed. Pausing for one
 //! purpose, such as totalling cross-shard balances, does not affect a snapshot that is being read for
 //! another.
 
-use super::{Snapshot, Stage};
+use super::{CheckpointStage, Snapshot};
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use bytes::Bytes;
@@ -21,18 +21,18 @@ use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use tokio::time::Instant;
 
 /// Maximum time for which cross-shard steps are paused.
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+const CROSS_SHARD_PAUSE_MAX: Duration = Duration::from_secs(5);
 /// Timeout for in-flight steps to complete.
-const STEPS_TIMEOUT: Duration = Duration::from_secs(2);
+const IN_FLIGHT_STEPS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval between checkpoint requests while an earlier checkpoint is in progress.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// How long an unread snapshot is retained. It pins pages on disk.
-const IDLE_RETENTION: Duration = Duration::from_mins(10);
+const UNREAD_SNAPSHOT_RETENTION: Duration = Duration::from_mins(10);
 /// Interval at which idle snapshots are checked for expiry.
 const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A pause during which no steps requested by other shards are taken.
-struct Pause {
+struct CrossShardPause {
     snapshot: u64,
     term: u64,
     /// The applied index when this shard paused. The snapshot also includes what was applied until all other
@@ -44,13 +44,13 @@ struct Pause {
 /// The most recent snapshot.
 struct TakenSnapshot {
     snapshot: u64,
-    stage: watch::Receiver<Stage>,
+    stage: watch::Receiver<CheckpointStage>,
     accessed_at: Instant,
 }
 
 #[derive(Default)]
 struct SnapshotState {
-    pause: Option<Pause>,
+    pause: Option<CrossShardPause>,
     /// The snapshot whose pause ended last. Late requests for it are rejected.
     last_resumed: u64,
     retained: Option<TakenSnapshot>,
@@ -82,7 +82,7 @@ impl SnapshotLeader {
     }
 
     /// Returns the progress of the snapshot with this number.
-    fn stage_of(&self, snapshot: u64) -> Option<watch::Receiver<Stage>> {
+    fn stage_of(&self, snapshot: u64) -> Option<watch::Receiver<CheckpointStage>> {
         let mut state = self.state();
         let retained = state.retained.as_mut().filter(|retained| retained.snapshot == snapshot)?;
         retained.accessed_at = Instant::now();
@@ -144,7 +144,7 @@ impl SnapshotLeader {
             return if is_paused { Ok(()) } else { Err(superseded_error()) };
         }
         // Another snapshot's pause expires by itself if it is abandoned.
-        let acquired = tokio::time::timeout(STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
+        let acquired = tokio::time::timeout(IN_FLIGHT_STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
         let guard = acquired.map_err(|_elapsed| {
             ServeError::Rejected(
                 "timed out waiting for in-flight cross-shard steps: retry shortly".to_owned(),
@@ -152,7 +152,7 @@ impl SnapshotLeader {
         })?;
         // The read index also covers steps whose response was lost with an earlier leader.
         let from = group.read_index().await?;
-        self.state().pause = Some(Pause { snapshot, term, from, _guard: guard });
+        self.state().pause = Some(CrossShardPause { snapshot, term, from, _guard: guard });
         tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot));
         Ok(())
     }
@@ -184,8 +184,8 @@ impl SnapshotLeader {
     ) -> Result<impl FnOnce() -> io::Result<wire::BackupPiece> + Send + 'static, ServeError> {
         let stage = self.stage_of(request.picture).ok_or_else(superseded_error)?;
         let snapshot: Arc<Snapshot> = match &*stage.borrow() {
-            Stage::Complete(snapshot, _cut) => snapshot.clone(),
-            Stage::Requested | Stage::Started => return Err(superseded_error()),
+            CheckpointStage::Complete(snapshot, _cut) => snapshot.clone(),
+            CheckpointStage::Requested | CheckpointStage::Started => return Err(superseded_error()),
         };
         let selector = request
             .what
@@ -199,24 +199,26 @@ impl SnapshotLeader {
 async fn start_checkpoint(
     group: &ReplicationGroup<ShardMachine>,
     from: u64,
-) -> Result<watch::Receiver<Stage>, ServeError> {
+) -> Result<watch::Receiver<CheckpointStage>, ServeError> {
     let requested = group.read_local(move |machine| machine.request_checkpoint(from)).await?;
     let mut stage = requested.map_err(|error| ServeError::Unavailable(error.to_string()))?;
     loop {
-        if !matches!(*stage.borrow(), Stage::Requested) {
+        if !matches!(*stage.borrow(), CheckpointStage::Requested) {
             return Ok(stage);
         }
         group.trigger_snapshot().await?;
-        let started = stage.wait_for(|stage| !matches!(stage, Stage::Requested));
+        let started = stage.wait_for(|stage| !matches!(stage, CheckpointStage::Requested));
         if let Ok(Err(_closed)) = tokio::time::timeout(RETRY_INTERVAL, started).await {
             return Err(superseded_error());
         }
     }
 }
 
-async fn wait_until_complete(mut stage: watch::Receiver<Stage>) -> Result<Arc<wire::PictureCut>, ServeError> {
+async fn wait_until_complete(
+    mut stage: watch::Receiver<CheckpointStage>,
+) -> Result<Arc<wire::PictureCut>, ServeError> {
     loop {
-        if let Stage::Complete(_, cut) = &*stage.borrow_and_update() {
+        if let CheckpointStage::Complete(_, cut) = &*stage.borrow_and_update() {
             return Ok(cut.clone());
         }
         stage.changed().await.map_err(|_closed| superseded_error())?;
@@ -225,7 +227,7 @@ async fn wait_until_complete(mut stage: watch::Receiver<Stage>) -> Result<Arc<wi
 
 /// Resumes steps if the pause was not ended in time.
 async fn resume_after_timeout(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
-    tokio::time::sleep(PAUSE_MAX).await;
+    tokio::time::sleep(CROSS_SHARD_PAUSE_MAX).await;
     let Some(state) = state.upgrade() else { return };
     let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
     if state.pause.take_if(|pause| pause.snapshot == snapshot).is_some() {
@@ -242,7 +244,7 @@ async fn expire_when_idle(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
         let Some(retained) = state.retained.as_ref().filter(|retained| retained.snapshot == snapshot) else {
             return;
         };
-        if retained.accessed_at.elapsed() > IDLE_RETENTION {
+        if retained.accessed_at.elapsed() > UNREAD_SNAPSHOT_RETENTION {
             state.retained = None;
             return;
         }

@@ -10,7 +10,7 @@ use fen_cluster::peer_request::{PeerRequest, decode_response};
 use fen_cluster::shard::cross_shard_transfer::steps;
 use fen_cluster::{Config, entry_batch};
 use fen_net::StreamKind;
-use fen_payments::{check, open, rules::Rules};
+use fen_payments::{check, open, rules::PaymentFileRules};
 use fen_proof::{PublicKey, SigningKey};
 use fen_store::checkpoint::PageStore;
 use fen_store::disk::{Disk, MemoryDisk};
@@ -51,7 +51,7 @@ fn exec(bytes: &[u8]) {
 fn schedule(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     let Ok(json) = fen_json::parse(text) else { return };
-    if let Ok((terms, _currency)) = fen_json::terms::terms(&json) {
+    if let Ok((terms, _currency)) = fen_json::terms::parse_loan_terms(&json) {
         drop(fen_terms::schedule(&terms));
     }
 }
@@ -77,8 +77,8 @@ fn command(bytes: &[u8]) {
 fn entry_batch(bytes: &[u8]) {
     drop(entry_batch::unpack(Bytes::copy_from_slice(bytes)));
     drop(entry_batch::split_responses(Bytes::copy_from_slice(bytes)));
-    drop(steps::results(bytes));
-    drop(steps::copy::<Transfer>(bytes));
+    drop(steps::decode_step_results(bytes));
+    drop(steps::copy_unaligned_records::<Transfer>(bytes));
     drop(steps::decode_step::<Transfer>(bytes));
 }
 
@@ -119,15 +119,15 @@ fn call(bytes: &[u8]) {
 
 /// Decodes a payment file: pain.001, pain.008, CSV or NDJSON, detected from its first bytes.
 fn file(bytes: &[u8]) {
-    let rules = Rules::default();
+    let rules = PaymentFileRules::default();
     if let Ok(mut source) = open::open(bytes, &rules) {
-        drop(check::check(source.as_mut(), &mut |_| {}));
+        drop(check::validate_file(source.as_mut(), &mut |_| {}));
     }
 }
 
 fn rules(bytes: &[u8]) {
     if let Ok(text) = std::str::from_utf8(bytes) {
-        drop(Rules::parse(text));
+        drop(PaymentFileRules::parse(text));
     }
 }
 

@@ -5,9 +5,9 @@ use fen_book::{
     Account, AccountId, Amount, Book, Code, Command, EVENTS_MAX, LedgerCode, Prefetch, Timestamp, Transfer,
     TransferId,
 };
-use fen_cluster::entry_batch::{PackedCommand, Packer};
+use fen_cluster::entry_batch::{EntryBatchPacker, PackedCommand};
 use fen_cluster::peer_request::{MembershipRequest, PeerRequest, ShardQuery};
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_proof::SigningKey;
 use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};
 use fen_store::disk::{Disk, MemoryDisk};
@@ -84,7 +84,7 @@ pub(crate) fn command() -> Vec<Vec<u8>> {
 }
 
 pub(crate) fn entry_batch() -> Vec<Vec<u8>> {
-    let mut packer = Packer::default();
+    let mut packer = EntryBatchPacker::default();
     for seed in command() {
         packer.add(&PackedCommand { kind: 1, body: seed.into() });
     }
@@ -114,7 +114,7 @@ pub(crate) fn file() -> Vec<Vec<u8>> {
 
 pub(crate) fn rules() -> Vec<Vec<u8>> {
     let example = include_str!("../../../../ops/examples/batch.toml");
-    assert!(Rules::parse(example).is_ok(), "{SEED_EXPECTATION}");
+    assert!(PaymentFileRules::parse(example).is_ok(), "{SEED_EXPECTATION}");
     texts(&[example])
 }
 

@@ -13,11 +13,11 @@ use fen_api::{ERROR_CODE_KEY, ErrorCode, records, wire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
-use fen_book::planted::{plant, plant_arrival};
+use fen_book::planted::{inject_assertion_failure, inject_failure_on_arrival};
 use fen_book::{
     Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId,
 };
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_cluster::gateway::Gateway;
 use fen_terms::{Day, Percent, Period, PeriodUnit, Rate};
 use std::process::ExitCode;
@@ -179,7 +179,7 @@ fn date(text: &str) -> BusinessDate {
 
 /// Checks that one payment fails without blocking concurrent payments.
 async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
-    plant(FAILING_PAYMENT_ID);
+    inject_assertion_failure(FAILING_PAYMENT_ID);
     let started = Instant::now();
     let others = async {
         for id in 1..=PAYMENTS {
@@ -242,7 +242,7 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
             disbursement((1_002, FAILING_LOAN_ID)),
         ]))
         .await?;
-    plant(FAILING_LOAN_ID);
+    inject_assertion_failure(FAILING_LOAN_ID);
     let started = Instant::now();
     let through = date("2026-04-05");
     loop {
@@ -268,7 +268,7 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
 /// Checks that cross-shard payments that fail on the receiving shard are aborted, the payer is refunded, and
 /// other payments continue.
 async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
-    let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
+    let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
     let mut simulated = SimCluster::build(seed, 3, 2, limits, Trace::start(false));
     simulated.bootstrap().await;
     let cluster = TestCluster { simulated };
@@ -276,7 +276,7 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     let mut aborted = 0;
     for payee in 2..=PAYEES + 1 {
-        plant_arrival(CROSS_SHARD_BASE_ID + payee);
+        inject_failure_on_arrival(CROSS_SHARD_BASE_ID + payee);
         match cluster.transfer(CROSS_SHARD_BASE_ID + payee, payee).await? {
             status if is_paid(status) => {}
             status if status == CreateTransferStatus::IdAlreadyFailed.number() => aborted += 1,
@@ -305,7 +305,7 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
 }
 
 async fn run_scenario(seed: u64) -> Result<(), String> {
-    let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
+    let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
     let mut simulated = SimCluster::build(seed, 3, 1, limits, Trace::start(false));
     simulated.bootstrap().await;
     let mut cluster = TestCluster { simulated };

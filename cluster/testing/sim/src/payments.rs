@@ -8,7 +8,7 @@ use bytes::Bytes;
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{records, wire};
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_cluster::config::BalancerConfig;
 use fen_cluster::gateway::Gateway;
 use fen_raft::GroupId;
@@ -35,7 +35,7 @@ impl PaymentCluster {
         (nodes, shards): (u64, u32),
         balancer: BalancerConfig,
     ) -> Result<Self, String> {
-        let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 100 };
+        let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 100 };
         let mut simulated = SimCluster::build(seed, nodes, shards, limits, Trace::start(false));
         simulated.balancer = balancer;
         simulated.bootstrap().await;

@@ -18,7 +18,7 @@ use crate::sim_cluster::SimCluster;
 use crate::trace::Trace;
 use crate::wire::NetworkConditions;
 use fen_book::AccountId;
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_net::Release;
 use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
@@ -145,7 +145,12 @@ pub(crate) fn accounts_by_shard(sim_cluster: &SimCluster) -> Vec<Vec<AccountId>>
 
 impl SimRun {
     async fn start_run(seed: u64, plan: RunPlan, trace: Trace) -> Self {
-        let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: plan.retained_entries };
+        let limits = NodeResourceLimits {
+            cache_mb: 1,
+            replay_mb: 1,
+            segment_mb: 4,
+            kept_entries: plan.retained_entries,
+        };
         let mut sim_cluster = SimCluster::build(seed, plan.nodes, plan.shards, limits, trace.clone());
         sim_cluster.replicas = plan.replicas;
         sim_cluster.balancer = plan.balancer.clone();
@@ -215,7 +220,7 @@ impl SimRun {
                 let downtime = self.rng.delay(0, 3_000);
                 self.stop(index, true, downtime).await;
             } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running
-                && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.failed()).await
+                && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await
             {
                 self.trace.log(&format!("node {} stopped itself: {reason}", index + 1));
                 self.trace.cover("node stopped after a disk error");
@@ -374,7 +379,7 @@ impl SimRun {
         let Some(host) = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref()) else {
             return false;
         };
-        let plan = host.0.context().plan(Instant::now() + Duration::from_secs(1)).await;
+        let plan = host.0.context().remaining_plan_steps(Instant::now() + Duration::from_secs(1)).await;
         plan.is_ok_and(|plan| plan.steps.is_empty())
     }
 

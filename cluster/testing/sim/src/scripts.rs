@@ -16,7 +16,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, BalanceLine, Command, CreateAccountStatus, Outcome, Position,
     QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
-use fen_cluster::Limits;
+use fen_cluster::NodeResourceLimits;
 use fen_cluster::gateway::Gateway;
 use fen_cluster::shard::ShardMachine;
 use fen_raft::GroupId;
@@ -58,7 +58,7 @@ impl ClusterSubject {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("building the runtime cannot fail");
         let simulated = runtime.block_on(async {
-            let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
+            let limits = NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
             let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, Trace::start(false));
             sim_cluster.hosts.iter().for_each(|host| host.clock.freeze_at(start.get()));
             sim_cluster.bootstrap().await;

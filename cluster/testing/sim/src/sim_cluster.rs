@@ -11,7 +11,8 @@ use fen_cluster::clock::ProposalClock;
 use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits};
 use fen_cluster::gateway::Gateway;
 use fen_cluster::{
-    ArchiveConfig, ClientListener, Config, Environment, Limits, Node, SecurityConfig, TimingConfig,
+    ArchiveConfig, ClientListener, Config, Node, NodeEnvironment, NodeResourceLimits, SecurityConfig,
+    TimingConfig,
 };
 use fen_net::Release;
 use fen_raft::{Executor, LatencyModel};
@@ -163,7 +164,7 @@ pub struct SimCluster {
     /// Whether this site is permanently lost.
     pub is_lost: bool,
     /// The limits of every node.
-    pub limits: Limits,
+    pub limits: NodeResourceLimits,
     /// The Raft timing of every node.
     pub timing: TimingConfig,
     /// The balancer's grace periods on every node.
@@ -202,7 +203,7 @@ pub fn address(id: u64) -> SocketAddr {
 
 impl SimCluster {
     /// Creates the hosts without starting any node.
-    pub fn build(seed: u64, nodes: u64, shards: u32, limits: Limits, trace: Trace) -> Self {
+    pub fn build(seed: u64, nodes: u64, shards: u32, limits: NodeResourceLimits, trace: Trace) -> Self {
         let network = SimNetwork::new(seed, trace.clone());
         let log_record = Arc::new(LogRecorder::new(trace.clone()));
         let mut sim_cluster = Self {
@@ -321,7 +322,7 @@ impl SimCluster {
         let disk_session = DiskSession::begin(host.disk.clone(), trace.clone(), move || {
             network_handle.disconnect(id, false);
         });
-        let environment = Environment {
+        let environment = NodeEnvironment {
             disk: Arc::new(disk_session.clone()),
             wire: network.wire(id),
             executor: Executor::Tasks(host.latency.clone()),

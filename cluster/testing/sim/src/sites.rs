@@ -20,7 +20,7 @@ use crate::trace::Trace;
 use crate::wire::NetworkConditions;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
-use fen_cluster::{Config, Limits, TimingConfig, backup};
+use fen_cluster::{Config, NodeResourceLimits, TimingConfig, backup};
 use fen_store::disk::{Disk, MemoryDisk};
 use fen_store::log_archive;
 use std::io;
@@ -118,7 +118,8 @@ impl TwoSiteRun {
     async fn bootstrap(seed: u64, trace: Trace) -> Self {
         let mut rng = Rng::new(seed, "two sites");
         let retained_entries = [1, 10, 1_000][rng.index(3)];
-        let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: retained_entries };
+        let limits =
+            NodeResourceLimits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: retained_entries };
         let shards = u32::try_from(rng.between(2, 4)).unwrap_or(2);
         let (archive, copy) = (MemoryDisk::new(), MemoryDisk::new());
         let mut primary = SimCluster::build(seed, NODES as u64, shards, limits, trace.clone());
@@ -176,7 +177,7 @@ impl TwoSiteRun {
             let endpoint = self.client_context.random_endpoint(&mut self.rng);
             let result = match endpoint {
                 Some(endpoint) => {
-                    backup::take(&endpoint.gateway, &backups, true, &|_progress| {}).await.map(drop)
+                    backup::take_backup(&endpoint.gateway, &backups, true, &|_progress| {}).await.map(drop)
                 }
                 None => Err(backup::BackupError::Rejected("no node is running".to_owned())),
             };
@@ -192,7 +193,7 @@ impl TwoSiteRun {
     fn restore_site(
         &self,
         directory: &Path,
-        restore: impl FnOnce(&Path, &[Config]) -> Result<backup::Restored, backup::BackupError>,
+        restore: impl FnOnce(&Path, &[Config]) -> Result<backup::RestoreOutcome, backup::BackupError>,
     ) -> Result<SimCluster, String> {
         let primary = &self.sites[0];
         let (limits, shards, trace) = (primary.limits.clone(), primary.shards, self.trace.clone());
@@ -271,7 +272,8 @@ impl TwoSiteRun {
         for site in 0..self.sites.len() {
             for index in 0..NODES {
                 let Some((node, disk_session)) = &self.sites[site].hosts[index].running else { continue };
-                let has_failed = tokio::time::timeout(Duration::ZERO, node.failed()).await.is_ok();
+                let has_failed =
+                    tokio::time::timeout(Duration::ZERO, node.wait_for_fatal_error()).await.is_ok();
                 if disk_session.has_ended() || has_failed {
                     self.stop(site, index, 500).await;
                 }
@@ -364,7 +366,9 @@ impl TwoSiteRun {
         self.sites[1].hosts[index].disk = image;
         self.sites[1].start(index).await;
         let is_rejected = match &self.sites[1].hosts[index].running {
-            Some((node, _)) => tokio::time::timeout(Duration::from_secs(3), node.failed()).await.is_ok(),
+            Some((node, _)) => {
+                tokio::time::timeout(Duration::from_secs(3), node.wait_for_fatal_error()).await.is_ok()
+            }
             None => true,
         };
         if is_rejected {

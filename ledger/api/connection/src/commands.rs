@@ -151,7 +151,7 @@ impl dyn Connection + '_ {
         &self,
         command: &AgreementCommand,
     ) -> Result<Vec<Outcome<AgreementStatus>>, ConnectionError> {
-        if let Some(status) = command.rejection() {
+        if let Some(status) = command.encoding_rejection() {
             return Ok(vec![Outcome { timestamp: Timestamp::ZERO, status }]);
         }
         let Reply::Agreements(outcomes) = self.execute(Body::Agreements(command.encode()))? else {

@@ -24,7 +24,9 @@ impl Connection for Ledger {
             Query::Accounts { ids } => Answer::Accounts(self.lookup_accounts(&ids)?),
             Query::Positions { ids } => Answer::Positions(self.lookup_positions(&ids)?),
             Query::Transfers { ids } => Answer::Transfers(self.lookup_transfers(&ids)?),
-            Query::Report { asked: request } => Answer::Report(self.look(move |book| request.answer(book))?),
+            Query::Report { asked: request } => {
+                Answer::Report(self.look(move |book| request.compute_results(book))?)
+            }
             Query::Moved { loan, events } => Answer::Moved(loan_event_amounts(self, loan, &events)?),
             Query::AccountTransfers { filter } => {
                 Answer::AccountTransfers(Ledger::account_transfers(self, &filter)?)

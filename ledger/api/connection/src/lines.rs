@@ -8,7 +8,7 @@ use fen_book::loan::product::Product;
 use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEvent;
-use fen_json::reply::reply;
+use fen_json::reply::format_response;
 use fen_ledger::past::Past as _;
 use fen_ledger::{Body, Ledger, LedgerError};
 
@@ -35,21 +35,22 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
         ExecCommand::Agreements(_, operations) => {
             execute_write(ledger, op, Body::Agreements(AgreementCommand::Orders(operations).encode()))
         }
-        ExecCommand::Report(report) => {
-            Ok(reply(op, &ledger.look(move |book| report.answer(book))?.documents()))
-        }
+        ExecCommand::Report(report) => Ok(format_response(
+            op,
+            &ledger.look(move |book| report.compute_results(book))?.to_json_documents(),
+        )),
         ExecCommand::DayEnd(through) => day_end(ledger, op, through),
-        ExecCommand::LookupProducts(ids) => Ok(reply(op, &lookup_products(ledger, ids)?)),
-        ExecCommand::LookupAccounts(ids) => Ok(reply(op, &ledger.lookup_accounts(&ids)?)),
-        ExecCommand::LookupTransfers(ids) => Ok(reply(op, &ledger.lookup_transfers(&ids)?)),
-        ExecCommand::LookupPositions(ids) => Ok(reply(op, &ledger.lookup_positions(&ids)?)),
-        ExecCommand::AccountTransfers(filter) => Ok(reply(op, &ledger.account_transfers(&filter)?)),
-        ExecCommand::AccountBalances(filter) => Ok(reply(op, &ledger.account_balances(&filter)?)),
-        ExecCommand::QueryAccounts(filter) => Ok(reply(op, &ledger.query_accounts(&filter)?)),
-        ExecCommand::QueryTransfers(filter) => Ok(reply(op, &ledger.query_transfers(&filter)?)),
+        ExecCommand::LookupProducts(ids) => Ok(format_response(op, &lookup_products(ledger, ids)?)),
+        ExecCommand::LookupAccounts(ids) => Ok(format_response(op, &ledger.lookup_accounts(&ids)?)),
+        ExecCommand::LookupTransfers(ids) => Ok(format_response(op, &ledger.lookup_transfers(&ids)?)),
+        ExecCommand::LookupPositions(ids) => Ok(format_response(op, &ledger.lookup_positions(&ids)?)),
+        ExecCommand::AccountTransfers(filter) => Ok(format_response(op, &ledger.account_transfers(&filter)?)),
+        ExecCommand::AccountBalances(filter) => Ok(format_response(op, &ledger.account_balances(&filter)?)),
+        ExecCommand::QueryAccounts(filter) => Ok(format_response(op, &ledger.query_accounts(&filter)?)),
+        ExecCommand::QueryTransfers(filter) => Ok(format_response(op, &ledger.query_transfers(&filter)?)),
         ExecCommand::Tick(nanoseconds) => {
             let headroom = TIMESTAMP_MAX.get().saturating_sub(ledger.clock().get());
-            Ok(reply(op, &[ledger.tick(headroom.min(nanoseconds))?]))
+            Ok(format_response(op, &[ledger.tick(headroom.min(nanoseconds))?]))
         }
     }
 }
@@ -57,17 +58,17 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
 /// Submits a write command and formats its reply.
 fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, LedgerError> {
     Ok(match ledger.submit(body)?.wait()? {
-        Reply::Accounts(outcomes) => reply(op, &outcomes),
-        Reply::Openings(outcomes) => reply(op, &outcomes),
-        Reply::Transfers(outcomes) => reply(op, &outcomes),
-        Reply::Receipts(receipts) => reply(op, &receipts),
-        Reply::Limits(outcomes) => reply(op, &outcomes),
-        Reply::ChainEnds(outcomes) => reply(op, &outcomes),
-        Reply::Loans(LoanReply::Product(outcome)) => reply(op, &[outcome]),
-        Reply::Loans(LoanReply::Orders(outcomes)) => reply(op, &outcomes),
-        Reply::Loans(LoanReply::DayEnd(step)) => reply(op, &[step]),
-        Reply::Agreements(outcomes) => reply(op, &outcomes),
-        Reply::Batch(_) | Reply::Done => reply::<Timestamp>(op, &[]),
+        Reply::Accounts(outcomes) => format_response(op, &outcomes),
+        Reply::Openings(outcomes) => format_response(op, &outcomes),
+        Reply::Transfers(outcomes) => format_response(op, &outcomes),
+        Reply::Receipts(receipts) => format_response(op, &receipts),
+        Reply::Limits(outcomes) => format_response(op, &outcomes),
+        Reply::ChainEnds(outcomes) => format_response(op, &outcomes),
+        Reply::Loans(LoanReply::Product(outcome)) => format_response(op, &[outcome]),
+        Reply::Loans(LoanReply::Orders(outcomes)) => format_response(op, &outcomes),
+        Reply::Loans(LoanReply::DayEnd(step)) => format_response(op, &[step]),
+        Reply::Agreements(outcomes) => format_response(op, &outcomes),
+        Reply::Batch(_) | Reply::Done => format_response::<Timestamp>(op, &[]),
     })
 }
 
@@ -79,7 +80,7 @@ fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<Str
             outcomes.push(outcome);
         }
     }
-    Ok(reply(op, &outcomes))
+    Ok(format_response(op, &outcomes))
 }
 
 /// Registers deposit products, one command per product.
@@ -91,7 +92,7 @@ fn put_deposit_products(
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
         let command = AgreementCommand::PutProduct(Box::new(product));
-        if let Some(status) = command.rejection() {
+        if let Some(status) = command.encoding_rejection() {
             outcomes.push(Outcome { timestamp: ledger.clock(), status });
         } else if let Reply::Agreements(results) =
             ledger.submit(Body::Agreements(command.encode()))?.wait()?
@@ -99,7 +100,7 @@ fn put_deposit_products(
             outcomes.extend(results);
         }
     }
-    Ok(reply(op, &outcomes))
+    Ok(format_response(op, &outcomes))
 }
 
 /// Applies loan events, split into as many commands as needed. The events are independent of each other.
@@ -112,7 +113,7 @@ fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEvent>) -> Result<Stri
             outcomes.extend(results);
         }
     }
-    Ok(reply(op, &outcomes))
+    Ok(format_response(op, &outcomes))
 }
 
 /// Runs day-end in chunks until the day is closed or the command is rejected.
@@ -121,12 +122,12 @@ fn day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, L
     loop {
         let LoanReply::DayEnd(mut step) = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 })?
         else {
-            return Ok(reply::<Timestamp>(op, &[]));
+            return Ok(format_response::<Timestamp>(op, &[]));
         };
         loans = loans.saturating_add(step.loans);
         if step.is_done {
             step.loans = loans;
-            return Ok(reply(op, &[step]));
+            return Ok(format_response(op, &[step]));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Response types for account agreements: deposits, spending rules, holds and customer limits.
 
 use crate::deposit_terms::terms_to_json;
-use crate::responses::{Minor, ToResponse as _, responses};
+use crate::responses::{MinorUnits, ToResponse as _, responses};
 use fen_book::customer::{Customer, CustomerRecord};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::deposit::sweep::Sweep;
@@ -17,8 +17,8 @@ responses! {
     /// An end-of-day sweep to and from another deposit.
     struct SweepView of |sweep: &Sweep| {
         to: String as id,
-        ceiling: Option<Minor<u128>>,
-        floor: Option<Minor<u128>>,
+        ceiling: Option<MinorUnits<u128>>,
+        floor: Option<MinorUnits<u128>>,
     }
 
     /// A transfer whose value date differs from its booking date.
@@ -37,16 +37,16 @@ responses! {
         closed_on: Option<String> as date,
         renews: bool,
         /// The balance that earns interest today. A negative value is an overdraft.
-        earning: Minor,
+        earning: MinorUnits,
         /// Interest posted since the deposit was opened, before tax.
-        interest: Minor,
-        tax: Minor,
+        interest: MinorUnits,
+        tax: MinorUnits,
         /// Interest accrued up to today but not yet posted.
-        accrued: Minor,
+        accrued: MinorUnits,
         dormant_since: Option<String> as date,
         sweep: Option<SweepView>,
         /// The interest terms, with the field names of `fen interest`.
-        terms: Value [default] = terms(deposit.ledger, &deposit.terms),
+        terms: Value [default] = deposit_terms_json(deposit.ledger, &deposit.terms),
         value_dates: Vec<ValueDateView> [default],
         next_posting_on: Option<String> as date,
     }
@@ -58,21 +58,21 @@ responses! {
         /// The currency, as an ISO 4217 numeric code.
         ledger: u32 = versioned.1.ledger.get(),
         /// The interest terms of its accounts, with the field names of `fen interest`.
-        terms: Value = terms(versioned.1.ledger, &versioned.1.terms),
+        terms: Value = deposit_terms_json(versioned.1.ledger, &versioned.1.terms),
     }
 
     /// An account's spending rule, and the amount spent under it.
-    struct RuleResponse of |rule: &SpendingRule| {
+    struct SpendingRuleResponse of |rule: &SpendingRule| {
         payees: Vec<String> as id,
         payee_codes: Vec<u16>,
         from: Option<String> as date [skip_serializing_if = "Option::is_none"],
         until: Option<String> as date [skip_serializing_if = "Option::is_none"],
-        payment_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
-        day_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
-        total_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
+        payment_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
+        day_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
+        total_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
         payments_max: Option<u32> [skip_serializing_if = "Option::is_none"],
         rest_to: Option<String> as id [skip_serializing_if = "Option::is_none"],
-        spent: Minor<u128> = Minor(0),
+        spent: MinorUnits<u128> = MinorUnits(0),
         payments: u32 = 0,
     }
 
@@ -87,17 +87,17 @@ responses! {
     }
 
     /// A customer's limits across all of their accounts, and the amounts they have paid.
-    struct CustomerResponse of |record: &CustomerRecord| {
+    struct CustomerLimitsResponse of |record: &CustomerRecord| {
         state: String as CustomerState,
         level: u8,
         /// The currency of the limits, or 0 if there are none.
         ledger: u32,
-        day_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
-        year_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
-        balance_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
-        owed_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
-        paid_today: Minor<u128> = Minor(0),
-        paid_this_year: Minor<u128> = Minor(0),
+        day_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
+        year_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
+        balance_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
+        owed_max: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
+        paid_today: MinorUnits<u128> = MinorUnits(0),
+        paid_this_year: MinorUnits<u128> = MinorUnits(0),
         shares_facts: bool,
         reference: String as id,
     }
@@ -106,10 +106,10 @@ responses! {
     struct AgreementsResponse {
         account_id: String as id,
         /// The spending rule. Without one, spending is unrestricted and is not reported.
-        rule: Option<RuleResponse> [flatten],
+        rule: Option<SpendingRuleResponse> [flatten],
         /// The holds, ordered by reference.
         holds: Vec<HoldResponse>,
-        customer: Option<CustomerResponse> [skip_serializing_if = "Option::is_none"],
+        customer: Option<CustomerLimitsResponse> [skip_serializing_if = "Option::is_none"],
     }
 }
 
@@ -122,19 +122,19 @@ impl HoldResponse {
 
 /// Serializes terms with the field names of `fen interest`. Returns null if the ledger code is not a
 /// currency.
-fn terms(ledger: LedgerCode, terms: &DepositTerms) -> Value {
+fn deposit_terms_json(ledger: LedgerCode, terms: &DepositTerms) -> Value {
     Currency::from_number(ledger.get()).map_or(Value::Null, |currency| terms_to_json(terms, currency))
 }
 
-fn rule_response(rule: &SpendingRule, state: &AccountRestrictions) -> RuleResponse {
-    RuleResponse { spent: Minor(state.spent), payments: state.payments, ..rule.to_response() }
+fn rule_response(rule: &SpendingRule, state: &AccountRestrictions) -> SpendingRuleResponse {
+    SpendingRuleResponse { spent: MinorUnits(state.spent), payments: state.payments, ..rule.to_response() }
 }
 
-fn customer(customer: &Customer, today: Day) -> CustomerResponse {
+fn customer_response(customer: &Customer, today: Day) -> CustomerLimitsResponse {
     let (spent_today, spent_this_year) = customer.spent_on(today);
-    CustomerResponse {
-        paid_today: Minor(spent_today),
-        paid_this_year: Minor(spent_this_year),
+    CustomerLimitsResponse {
+        paid_today: MinorUnits(spent_today),
+        paid_this_year: MinorUnits(spent_this_year),
         ..customer.record.to_response()
     }
 }
@@ -157,7 +157,7 @@ impl AgreementsResponse {
             holds: holds.collect(),
             rule: state.rule.as_ref().map(|rule| rule_response(rule, &state)),
             customer: customer_entry
-                .map(|customer_entry| customer(&customer_entry, today.unwrap_or(Day::MIN))),
+                .map(|customer_entry| customer_response(&customer_entry, today.unwrap_or(Day::MIN))),
         })
     }
 }

@@ -4,14 +4,14 @@
 //! amount with a decimal point can only mean major units and is parsed as such.
 
 use crate::decisions;
-use crate::deposits::{FIELDS, terms};
+use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
 use crate::fields::parse_each;
 use crate::line::{Field, events};
-use crate::microfinance::{microfinance, write_microfinance};
-use crate::receivables::{receivable, write_receivable};
-use crate::terms::{Fields, booking_date, choices, day};
+use crate::microfinance::{parse_microfinance_action, write_microfinance};
+use crate::receivables::{parse_receivable_command, write_receivable};
+use crate::terms::{ObjectFields, booking_date, choices, day};
 use crate::write::{append, write_date};
-use crate::{FieldError, Json, Path, boolean, id, integer, list, money, text};
+use crate::{FieldError, FieldPath, Json, boolean, id, integer, list, parse_minor_units, text};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementOrder, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
@@ -46,7 +46,7 @@ const AMOUNT_FIELDS: [&str; 11] = [
 
 /// Parses the products in a line: those in its `events`, or the line itself as a single product.
 pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProduct>, FieldError> {
-    events(json, fields, usize::MAX, product)
+    events(json, fields, usize::MAX, parse_deposit_product)
 }
 
 /// Parses the events of a line for an operation on an agreement or a receivable.
@@ -57,22 +57,25 @@ pub fn parse_agreement_orders(
 ) -> Result<Vec<AgreementOrder>, FieldError> {
     let spec = op.spec();
     let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
-    let parse_event = if spec.area == OperationArea::Receivables { receivable } else { parse_operation };
-    events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, &Fields::of(json, path, &known)?))
+    let parse_event =
+        if spec.area == OperationArea::Receivables { parse_receivable_command } else { parse_operation };
+    events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| {
+        parse_event(op, &ObjectFields::of(json, path, &known)?)
+    })
 }
 
-fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
-    let term_fields = FIELDS.into_iter().filter(|name| !DEPOSIT_ONLY_FIELDS.contains(name));
+fn parse_deposit_product(json: &Json, path: &FieldPath) -> Result<DepositProduct, FieldError> {
+    let term_fields = DEPOSIT_FIELDS.into_iter().filter(|name| !DEPOSIT_ONLY_FIELDS.contains(name));
     let product_fields = ["op", "id", "ledger", "charges", "dormant_after_months"];
     let known: Vec<&str> = product_fields.into_iter().chain(term_fields).collect();
-    let ledger: u32 = Fields::of(json, path, &known)?.required("ledger", integer)?;
+    let ledger: u32 = ObjectFields::of(json, path, &known)?.required("ledger", integer)?;
     let currency = Currency::from_number(ledger).ok_or_else(|| {
         path.field("ledger")
             .error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
     })?;
     let json = to_major_units(json, currency);
-    let fields = Fields::of(&json, path, &known)?;
-    let terms = terms(&fields, currency)?;
+    let fields = ObjectFields::of(&json, path, &known)?;
+    let terms = parse_deposit_terms(&fields, currency)?;
     let charges =
         fields.optional("charges", |json, path| charges(json, path, currency, terms.overdraft.is_some()))?;
     let dormant_after = fields.optional("dormant_after_months", integer)?.unwrap_or_default();
@@ -91,7 +94,12 @@ fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
 }
 
 /// Parses an account's charges. By default, an account with an overdraft may use it to pay them.
-fn charges(json: &Json, path: &Path, currency: Currency, has_overdraft: bool) -> Result<Charges, FieldError> {
+fn charges(
+    json: &Json,
+    path: &FieldPath,
+    currency: Currency,
+    has_overdraft: bool,
+) -> Result<Charges, FieldError> {
     let known = [
         "opening",
         "monthly",
@@ -101,7 +109,7 @@ fn charges(json: &Json, path: &Path, currency: Currency, has_overdraft: bool) ->
         "overdraft_month_max",
         "may_overdraw",
     ];
-    let fields = Fields::of(json, path, &known)?;
+    let fields = ObjectFields::of(json, path, &known)?;
     let amount = |name: &str| {
         let amount = fields.optional(name, |json, path| crate::terms::money(json, path, currency))?;
         Ok(Amount::new(amount.map_or(0, Money::get)))
@@ -185,7 +193,7 @@ fn amount_in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Option<Json
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
-fn parse_operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, FieldError> {
+fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<AgreementOrder, FieldError> {
     let on = fields.optional("effective_on", booking_date)?;
     let action = match op {
         WriteOperation::OpenDeposit => AgreementAction::OpenDeposit {
@@ -198,36 +206,40 @@ fn parse_operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder
         WriteOperation::Hold => AgreementAction::Hold {
             reference: fields.required("reference", id)?,
             amount: fields.optional("amount", hold_amount)?.unwrap_or(Amount::MAX),
-            released_by: accounts(fields, "released_by", PARTIES_MAX)?,
+            released_by: parse_account_ids(fields, "released_by", PARTIES_MAX)?,
         },
         WriteOperation::Release => AgreementAction::Release {
             reference: fields.required("reference", id)?,
-            left: fields.optional("left", money)?.map_or(Amount::ZERO, Amount::new),
+            left: fields.optional("left", parse_minor_units)?.map_or(Amount::ZERO, Amount::new),
             by: fields.optional("by", id)?.map(AccountId::new),
         },
-        WriteOperation::RecordDecision => AgreementAction::Decide(Box::new(decisions::decision(fields)?)),
+        WriteOperation::RecordDecision => {
+            AgreementAction::Decide(Box::new(decisions::parse_credit_decision(fields)?))
+        }
         WriteOperation::WithdrawConsent => {
             AgreementAction::WithdrawConsent { consent: fields.required("consent", id)? }
         }
         WriteOperation::ValueTransfer => AgreementAction::ValueTransfer {
             transfer_id: TransferId::new(fields.required("transfer_id", id)?),
             value_on: fields.required("value_on", day)?,
-            correction: correction(fields)?,
+            correction: parse_interest_correction(fields)?,
         },
         WriteOperation::SetSweep => AgreementAction::SetSweep(Sweep {
             to: AccountId::new(fields.required("to", id)?),
-            ceiling: fields.optional("ceiling", money)?.map(Amount::new),
-            floor: fields.optional("floor", money)?.map(Amount::new),
+            ceiling: fields.optional("ceiling", parse_minor_units)?.map(Amount::new),
+            floor: fields.optional("floor", parse_minor_units)?.map(Amount::new),
         }),
         _ if op.spec().area == OperationArea::Microfinance => {
-            AgreementAction::Microfinance(microfinance(op, fields)?)
+            AgreementAction::Microfinance(parse_microfinance_action(op, fields)?)
         }
         WriteOperation::EndSweep => AgreementAction::EndSweep,
         WriteOperation::ReactivateDeposit => AgreementAction::Reactivate,
         WriteOperation::AssignLoan | WriteOperation::PromiseToPay | WriteOperation::Remind => {
-            AgreementAction::Collections(crate::collections::operations::order(op, fields)?)
+            AgreementAction::Collections(crate::collections::operations::parse_collection_command(
+                op, fields,
+            )?)
         }
-        WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(customer(fields)?)),
+        WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(parse_customer_record(fields)?)),
         WriteOperation::ClosePeriod => {
             AgreementAction::ClosePeriod { through: fields.required("through", day)? }
         }
@@ -250,14 +262,14 @@ fn parse_operation(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder
 }
 
 /// Parses a hold amount, which must not be zero.
-fn hold_amount(json: &Json, path: &Path) -> Result<Amount, FieldError> {
-    Some(money(json, path)?)
+fn hold_amount(json: &Json, path: &FieldPath) -> Result<Amount, FieldError> {
+    Some(parse_minor_units(json, path)?)
         .filter(|minor| *minor > 0)
         .map(Amount::new)
         .ok_or_else(|| path.error("must be greater than 0"))
 }
 
-fn parse_level(json: &Json, path: &Path) -> Result<u8, FieldError> {
+fn parse_level(json: &Json, path: &FieldPath) -> Result<u8, FieldError> {
     let level: u16 = integer(json, path)?;
     u8::try_from(level).map_err(|_| path.error("must be from 0 to 255"))
 }
@@ -266,8 +278,8 @@ choices! {
     customer_state(CustomerState);
 }
 
-fn customer(fields: &Fields) -> Result<CustomerRecord, FieldError> {
-    let amount = |name: &str| Ok(fields.optional(name, money)?.map(Amount::new));
+fn parse_customer_record(fields: &ObjectFields) -> Result<CustomerRecord, FieldError> {
+    let amount = |name: &str| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new));
     let state = fields.optional("state", customer_state)?;
     let record = CustomerRecord {
         state: state.unwrap_or(CustomerState::Active),
@@ -289,16 +301,20 @@ fn customer(fields: &Fields) -> Result<CustomerRecord, FieldError> {
     Ok(record)
 }
 
-fn accounts(fields: &Fields, name: &str, count_max: usize) -> Result<Vec<AccountId>, FieldError> {
+fn parse_account_ids(
+    fields: &ObjectFields,
+    name: &str,
+    count_max: usize,
+) -> Result<Vec<AccountId>, FieldError> {
     let ids =
         fields.optional(name, |json, path| bounded_list(json, path, count_max, id))?.unwrap_or_default();
     Ok(ids.into_iter().map(AccountId::new).collect())
 }
 
-fn parse_spending_rule(fields: &Fields) -> Result<SpendingRule, FieldError> {
-    let amount = |name: &str| Ok(fields.optional(name, money)?.map(Amount::new));
+fn parse_spending_rule(fields: &ObjectFields) -> Result<SpendingRule, FieldError> {
+    let amount = |name: &str| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new));
     Ok(SpendingRule {
-        payees: accounts(fields, "payees", PAYEES_MAX)?,
+        payees: parse_account_ids(fields, "payees", PAYEES_MAX)?,
         payee_codes: fields
             .optional("payee_codes", |json, path| bounded_list(json, path, PAYEES_MAX, integer))?
             .unwrap_or_default()
@@ -317,9 +333,9 @@ fn parse_spending_rule(fields: &Fields) -> Result<SpendingRule, FieldError> {
 
 fn bounded_list<T>(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+    read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
     let values = list(json, path)?;
     if values.len() > count_max {
@@ -329,7 +345,7 @@ fn bounded_list<T>(
 }
 
 /// Parses the correction that a value date makes to posted interest: `interest` and the `tax` on it.
-fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
+fn parse_interest_correction(fields: &ObjectFields) -> Result<Option<Correction>, FieldError> {
     let interest = fields.optional("interest", parse_signed_amount)?;
     let tax = fields.optional("tax", parse_signed_amount)?;
     let is_specified = interest.is_some() || tax.is_some();
@@ -337,7 +353,7 @@ fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
 }
 
 /// Parses a signed amount in minor units.
-fn parse_signed_amount(json: &Json, path: &Path) -> Result<i128, FieldError> {
+fn parse_signed_amount(json: &Json, path: &FieldPath) -> Result<i128, FieldError> {
     let digits = crate::terms::decimal_digits(json, path, "\"-12\"")?;
     digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))
 }
@@ -391,7 +407,9 @@ pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: Bus
         AgreementAction::Microfinance(action) => write_microfinance(out, action),
         AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
         AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
-        AgreementAction::Collections(order) => crate::collections::operations::write_order(out, order),
+        AgreementAction::Collections(order) => {
+            crate::collections::operations::write_collection_command(out, order)
+        }
         AgreementAction::CloseDeposit
         | AgreementAction::SetRule(_)
         | AgreementAction::EndRule

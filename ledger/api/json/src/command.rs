@@ -2,13 +2,13 @@
 
 use super::agreements::{deposit_products, parse_agreement_orders};
 use super::filters::{account_filter, query_filter};
-use super::line::{Field, batch, elements, ids, single_field, values};
+use super::line::{Field, batch, field_values, parse_batch_field, parse_lookup_ids, single_field};
 use super::loans::{LoanEvent, business_date, loan_events};
 use super::products;
-use super::records::{AccountEvent, account, chain_end, limit_change, transfer};
+use super::records::{AccountEvent, chain_end, limit_change, parse_account_event, transfer};
 use crate::report::Report;
 use crate::terms::booking_date;
-use crate::{FieldError, Json, Path, boolean, integer, object, required, text};
+use crate::{FieldError, FieldPath, Json, boolean, integer, object, required, text};
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::{Product, ProductId};
@@ -117,23 +117,25 @@ impl ExecCommand {
 
 /// Parses the command in a line.
 pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
-    let root = Path::Root;
+    let root = FieldPath::Root;
     let fields = object(json, &root)?;
     let op = required(fields.iter().find(|(name, _)| name == "op"), &root, "op")?;
     let op_path = root.field("op");
     match text(&op.1, &op_path)? {
-        "create_accounts" => create_accounts(fields),
-        "create_transfers" => create_transfers(fields),
-        "set_limits" => Ok(ExecCommand::SetLimits(elements(fields, "events", EVENTS_MAX, limit_change)?)),
+        "create_accounts" => parse_create_accounts(fields),
+        "create_transfers" => parse_create_transfers(fields),
+        "set_limits" => {
+            Ok(ExecCommand::SetLimits(parse_batch_field(fields, "events", EVENTS_MAX, limit_change)?))
+        }
         "post_pending_chains" => {
             chain_ends(fields, TransferFlags::POST_PENDING_TRANSFER).map(ExecCommand::PostPendingChains)
         }
         "void_pending_chains" => {
             chain_ends(fields, TransferFlags::VOID_PENDING_TRANSFER).map(ExecCommand::VoidPendingChains)
         }
-        "lookup_accounts" => Ok(ExecCommand::LookupAccounts(ids(fields, AccountId::new)?)),
-        "lookup_transfers" => Ok(ExecCommand::LookupTransfers(ids(fields, TransferId::new)?)),
-        "lookup_positions" => Ok(ExecCommand::LookupPositions(ids(fields, AccountId::new)?)),
+        "lookup_accounts" => Ok(ExecCommand::LookupAccounts(parse_lookup_ids(fields, AccountId::new)?)),
+        "lookup_transfers" => Ok(ExecCommand::LookupTransfers(parse_lookup_ids(fields, TransferId::new)?)),
+        "lookup_positions" => Ok(ExecCommand::LookupPositions(parse_lookup_ids(fields, AccountId::new)?)),
         "get_account_transfers" => {
             Ok(ExecCommand::AccountTransfers(account_filter(single_field(fields, "filter")?)?))
         }
@@ -142,10 +144,10 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
         }
         "query_accounts" => Ok(ExecCommand::QueryAccounts(query_filter(single_field(fields, "filter")?)?)),
         "query_transfers" => Ok(ExecCommand::QueryTransfers(query_filter(single_field(fields, "filter")?)?)),
-        "tick" => tick(fields),
+        "tick" => parse_tick(fields),
         "put_product" => products::products(json, fields).map(ExecCommand::PutProducts),
-        "day_end" => day_end(fields),
-        "lookup_products" => Ok(ExecCommand::LookupProducts(ids(fields, ProductId::from)?)),
+        "day_end" => parse_day_end(fields),
+        "lookup_products" => Ok(ExecCommand::LookupProducts(parse_lookup_ids(fields, ProductId::from)?)),
         "put_deposit_product" => deposit_products(json, fields).map(ExecCommand::PutDepositProducts),
         op => {
             if let Some(report) = Report::read(op, fields) {
@@ -168,15 +170,15 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
     }
 }
 
-fn day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
-    let through = booking_date(single_field(fields, "through")?, &Path::Root.field("through"))?;
+fn parse_day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let through = booking_date(single_field(fields, "through")?, &FieldPath::Root.field("through"))?;
     Ok(ExecCommand::DayEnd(business_date(through)))
 }
 
 /// Parses `create_accounts`. If any account in the batch has a limit or an opening balance, every account
 /// takes two timestamps, so the maximum batch size is halved.
-fn create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
-    let events = elements(fields, "events", EVENTS_MAX, account)?;
+fn parse_create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let events = parse_batch_field(fields, "events", EVENTS_MAX, parse_account_event)?;
     let plain = |event: &AccountEvent| match event {
         AccountEvent::Plain(account) => Some(*account),
         AccountEvent::Opening(_) => None,
@@ -190,15 +192,15 @@ fn create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
             "{} elements; at most {count_max} are allowed with limits or opening balances",
             events.len()
         );
-        return Err(Path::Root.field("events").error(reason));
+        return Err(FieldPath::Root.field("events").error(reason));
     }
     Ok(ExecCommand::OpenAccounts(events.into_iter().map(AccountEvent::into_opening).collect()))
 }
 
-fn create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
-    let [events, balances] = values(fields, ["events", "balances"])?;
-    let events = required(events, &Path::Root, "events")?;
-    let with_balances = balances.map(|json| boolean(json, &Path::Root.field("balances"))).transpose()?;
+fn parse_create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let [events, balances] = field_values(fields, ["events", "balances"])?;
+    let events = required(events, &FieldPath::Root, "events")?;
+    let with_balances = balances.map(|json| boolean(json, &FieldPath::Root.field("balances"))).transpose()?;
     let transfers = batch(events, "events", EVENTS_MAX, transfer)?;
     Ok(match with_balances {
         Some(true) => ExecCommand::CreateTransfersWithBalances(transfers),
@@ -207,11 +209,11 @@ fn create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
 }
 
 fn chain_ends(fields: &[Field], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
-    elements(fields, "events", CHAIN_ENDS_MAX, |json, path| chain_end(json, path, flags))
+    parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| chain_end(json, path, flags))
 }
 
-fn tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
-    let path = Path::Root.field("nanoseconds");
+fn parse_tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
+    let path = FieldPath::Root.field("nanoseconds");
     let nanoseconds: u64 = integer(single_field(fields, "nanoseconds")?, &path)?;
     if nanoseconds > TIMESTAMP_MAX.get() {
         return Err(path.error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
@@ -272,7 +274,11 @@ mod tests {
                 let order = events[0].clone().into_command();
                 assert_eq!(order.act.operation(), operation);
                 assert_eq!(LOAN_OPS[usize::from(order.act.number()) - 1], name);
-                assert_eq!(order.act.limit_amount(), order.act.amount().map_or(0, Amount::get), "{name}");
+                assert_eq!(
+                    order.act.amount_towards_limits(),
+                    order.act.amount().map_or(0, Amount::get),
+                    "{name}"
+                );
                 write_loan_command(&mut feed, &order);
                 let logged = LoanCommand::Orders(vec![order]);
                 assert_eq!(LoanCommand::decode(&logged.encode()), Ok(logged));

@@ -1,8 +1,8 @@
 //! JSON for recording and looking up credit decisions. The field names match the output of `fen decide`.
 
 use crate::responses::responses;
-use crate::terms::{Fields, day, percent};
-use crate::{FieldError, Json, Path, id, integer, list, money, text};
+use crate::terms::{ObjectFields, day, percent};
+use crate::{FieldError, FieldPath, Json, id, integer, list, parse_minor_units, text};
 use data_encoding::HEXLOWER;
 use fen_book::decision::register::DecisionView;
 use fen_book::decision::{
@@ -13,8 +13,8 @@ use fen_book::{Amount, LedgerCode};
 use fen_terms::Day;
 
 /// Parses a decision from an object's fields.
-pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
-    let amount = |name| Ok(fields.optional(name, money)?.map(Amount::new).unwrap_or_default());
+pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecision, FieldError> {
+    let amount = |name| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new).unwrap_or_default());
     Ok(CreditDecision {
         id: fields.required("id", id)?,
         model: fields.required("model", hash)?,
@@ -43,7 +43,7 @@ pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
 /// Parses one of a fixed set of names.
 fn choice<T: Copy>(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     variants: &[T],
     name: fn(T) -> &'static str,
 ) -> Result<T, FieldError> {
@@ -54,7 +54,7 @@ fn choice<T: Copy>(
     })
 }
 
-fn hash(json: &Json, path: &Path) -> Result<Hash, FieldError> {
+fn hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
     let digits = text(json, path)?;
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let is_hash = digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -62,7 +62,7 @@ fn hash(json: &Json, path: &Path) -> Result<Hash, FieldError> {
     bytes.and_then(|bytes| bytes.try_into().ok()).ok_or_else(|| path.error("must be 64 hexadecimal digits"))
 }
 
-fn score(json: &Json, path: &Path) -> Result<Score, FieldError> {
+fn score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
     let digits = match json {
         Json::Number(digits) => *digits,
         Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => text(json, path)?,
@@ -70,14 +70,14 @@ fn score(json: &Json, path: &Path) -> Result<Score, FieldError> {
     digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
-fn parse_shared_records(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, FieldError> {
+fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
     let records = list(json, path)?;
     if records.len() > SHARED_MAX {
         return Err(path.error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len())));
     }
     let record = |(index, json): (usize, &Json)| {
         let path = path.element(index);
-        let fields = Fields::of(json, &path, &["consent", "record"])?;
+        let fields = ObjectFields::of(json, &path, &["consent", "record"])?;
         Ok(SharedRecord {
             consent: fields.required("consent", id)?,
             record: fields.required("record", hash)?,
@@ -86,11 +86,11 @@ fn parse_shared_records(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, F
     records.iter().enumerate().map(record).collect()
 }
 
-fn sandbox(json: &Json, path: &Path) -> Result<Sandbox, FieldError> {
-    let fields = Fields::of(json, path, &["approvals", "amount", "last_day"])?;
+fn sandbox(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
+    let fields = ObjectFields::of(json, path, &["approvals", "amount", "last_day"])?;
     Ok(Sandbox {
         approvals: fields.required("approvals", integer)?,
-        amount: Amount::new(fields.required("amount", money)?),
+        amount: Amount::new(fields.required("amount", parse_minor_units)?),
         last_day: fields.optional("last_day", day)?,
     })
 }

@@ -3,9 +3,9 @@
 //!
 //! **Invariant.** Serializing terms and parsing the result yields the same terms. The tests here check this.
 
-use crate::deposits::{FIELDS, terms};
-use crate::terms::Fields;
-use crate::{FieldError, Path, parse};
+use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
+use crate::terms::ObjectFields;
+use crate::{FieldError, FieldPath, parse};
 use fen_deposits::{
     ChargedOverdraft, DepositTerms, IntroductoryRates, MinimumBy, Overdraft, RoundingUnit, Term, Tier,
     TierRule, Withholding,
@@ -21,8 +21,8 @@ const ROUNDING_UNIT_DECIMALS_MAX: u8 = 9;
 /// # Errors
 /// Returns an error that names the invalid field.
 pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, FieldError> {
-    let json = parse(text).map_err(|error| Path::Root.error(error.to_string()))?;
-    terms(&Fields::of(&json, &Path::Root, &FIELDS)?, currency)
+    let json = parse(text).map_err(|error| FieldPath::Root.error(error.to_string()))?;
+    parse_deposit_terms(&ObjectFields::of(&json, &FieldPath::Root, &DEPOSIT_FIELDS)?, currency)
 }
 
 /// Builds an object from the fields that are `Some`.
@@ -82,7 +82,7 @@ impl TermsSerializer {
     }
 
     /// Serializes the deposit's term, early withdrawal rules and post-maturity rules.
-    fn term(self, terms: &DepositTerms) -> [(&'static str, Option<Value>); 3] {
+    fn maturity_fields(self, terms: &DepositTerms) -> [(&'static str, Option<Value>); 3] {
         let term = terms.term.map(|term| match term {
             Term::Months(months) => json!({"months": months}),
             Term::MaturesOn(day) => json!({"matures_on": day.to_string()}),
@@ -94,7 +94,7 @@ impl TermsSerializer {
                 ("less", Some(json!(early.less.to_string()))),
                 ("days", Some(json!(early.days))),
                 ("part", early.part.map(|part| self.money(part))),
-                ("held_rates", held_rates(terms)),
+                ("held_rates", holding_period_rates_json(terms)),
             ])
         });
         let after = terms.after_maturity;
@@ -104,7 +104,7 @@ impl TermsSerializer {
     }
 }
 
-fn held_rates(terms: &DepositTerms) -> Option<Value> {
+fn holding_period_rates_json(terms: &DepositTerms) -> Option<Value> {
     let held = terms.held_rates.iter();
     let held = held.map(|held| json!({"months": held.months, "annual_rate": held.annual_rate.to_string()}));
     (!terms.held_rates.is_empty()).then(|| held.collect())
@@ -157,7 +157,7 @@ pub fn terms_to_json(terms: &DepositTerms, currency: Currency) -> Value {
         ("backdated", Some(json!(terms.backdated.name()))),
         ("introductory", terms.introductory.as_ref().map(|intro| serializer.introductory(intro))),
     ]);
-    for (name, value) in serializer.term(terms) {
+    for (name, value) in serializer.maturity_fields(terms) {
         if let Some(value) = value {
             output[name] = value;
         }

@@ -4,8 +4,8 @@
 //! JSON numbers, parsed exactly as written.
 
 use crate::fields::parse_each;
-use crate::terms::{Fields, choices, currency, day, decimal_digits, money, percent, rounding_mode};
-use crate::{FieldError, Json, Path, integer, text};
+use crate::terms::{ObjectFields, choices, currency, day, decimal_digits, money, percent, rounding_mode};
+use crate::{FieldError, FieldPath, Json, integer, text};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
     Counting, Deposit, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates,
@@ -15,7 +15,7 @@ use fen_deposits::{
 use fen_terms::{Currency, DayCount, Money, RoundingMode};
 
 /// All fields of a deposit.
-pub(crate) const FIELDS: [&str; 24] = [
+pub(crate) const DEPOSIT_FIELDS: [&str; 24] = [
     "currency",
     "opened_on",
     "through",
@@ -59,10 +59,10 @@ choices! {
 
 /// Parses a deposit and its currency.
 pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
-    let fields = Fields::of(json, &Path::Root, &FIELDS)?;
+    let fields = ObjectFields::of(json, &FieldPath::Root, &DEPOSIT_FIELDS)?;
     let currency = fields.required("currency", currency)?;
     let opened_on = fields.required("opened_on", day)?;
-    let terms = terms(&fields, currency)?;
+    let terms = parse_deposit_terms(&fields, currency)?;
     let closed_on = fields.optional("closed_on", day)?;
     let mut deposit = Deposit {
         opened_on,
@@ -77,14 +77,17 @@ pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
     let through = fields.optional("through", day)?.or(closed_on).or_else(|| deposit.matures_on());
     let ends_too_early = |day: &fen_terms::Day| deposit.terms.term.is_some() && *day <= opened_on;
     if deposit.terms.term.is_some() && deposit.matures_on().as_ref().is_none_or(ends_too_early) {
-        return Err(Path::Root.field("term").error("must end after opened_on, and by 2200-12-31"));
+        return Err(FieldPath::Root.field("term").error("must end after opened_on, and by 2200-12-31"));
     }
-    deposit.through = through.ok_or_else(|| Path::Root.field("through").error("is missing"))?;
+    deposit.through = through.ok_or_else(|| FieldPath::Root.field("through").error("is missing"))?;
     Ok((deposit, currency))
 }
 
 /// Parses the terms of a deposit or a product.
-pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms, FieldError> {
+pub(crate) fn parse_deposit_terms(
+    fields: &ObjectFields,
+    currency: Currency,
+) -> Result<DepositTerms, FieldError> {
     let balance = fields.optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
     let rounding = fields
         .optional("rounding", |json, path| rounding(json, path, currency, RoundingMode::HalfUp))?
@@ -145,9 +148,9 @@ fn default_day_count(balance: BalanceRule) -> Counting {
     }
 }
 
-fn movements(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Movement>, FieldError> {
+fn movements(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Movement>, FieldError> {
     parse_each(json, path, |json, path| {
-        let fields = Fields::of(json, path, &["on", "amount", "booked_on"])?;
+        let fields = ObjectFields::of(json, path, &["on", "amount", "booked_on"])?;
         Ok(Movement {
             on: fields.required("on", day)?,
             amount: fields.required("amount", |json, path| signed_money(json, path, currency))?,
@@ -157,7 +160,7 @@ fn movements(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Movemen
 }
 
 /// Parses a signed amount of money.
-fn signed_money(json: &Json, path: &Path, currency: Currency) -> Result<i128, FieldError> {
+fn signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Result<i128, FieldError> {
     let example = Money::new(1_000_000).display(currency.decimals()).to_string();
     let digits = decimal_digits(json, path, &format!("\"{example}\" or \"-{example}\""))?;
     let (amount, sign) = digits.strip_prefix('-').map_or((digits, 1), |amount| (amount, -1));
@@ -171,7 +174,7 @@ fn signed_money(json: &Json, path: &Path, currency: Currency) -> Result<i128, Fi
     })
 }
 
-fn annual_rate(json: &Json, path: &Path) -> Result<AnnualRate, FieldError> {
+fn annual_rate(json: &Json, path: &FieldPath) -> Result<AnnualRate, FieldError> {
     let digits = decimal_digits(json, path, "\"2.5\"")?;
     AnnualRate::parse(digits).ok_or_else(|| {
         path.error(format!("'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"))
@@ -179,7 +182,7 @@ fn annual_rate(json: &Json, path: &Path) -> Result<AnnualRate, FieldError> {
 }
 
 /// Parses either `annual_rate` or `tiers`.
-fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
+fn rates(fields: &ObjectFields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
     let tiers = fields.optional("tiers", |json, path| tiers(json, path, currency))?;
     match (fields.optional("annual_rate", annual_rate)?, tiers) {
         (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
@@ -190,9 +193,9 @@ fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, Field
     }
 }
 
-fn tiers(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Tier>, FieldError> {
+fn tiers(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Tier>, FieldError> {
     let mut tiers = parse_each(json, path, |json, path| {
-        let fields = Fields::of(json, path, &["above", "annual_rate"])?;
+        let fields = ObjectFields::of(json, path, &["above", "annual_rate"])?;
         Ok(Tier {
             above: fields.optional("above", |json, path| money(json, path, currency))?.unwrap_or(Money::ZERO),
             annual_rate: fields.required("annual_rate", annual_rate)?,
@@ -202,9 +205,13 @@ fn tiers(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Tier>, Fiel
     Ok(tiers)
 }
 
-fn parse_rate_changes(json: &Json, path: &Path, currency: Currency) -> Result<Vec<RateChange>, FieldError> {
+fn parse_rate_changes(
+    json: &Json,
+    path: &FieldPath,
+    currency: Currency,
+) -> Result<Vec<RateChange>, FieldError> {
     let mut changes = parse_each(json, path, |json, path| {
-        let fields = Fields::of(json, path, &["on", "annual_rate", "tiers"])?;
+        let fields = ObjectFields::of(json, path, &["on", "annual_rate", "tiers"])?;
         let tiers = rates(&fields, currency)?;
         Ok(RateChange {
             on: fields.required("on", day)?,
@@ -215,8 +222,8 @@ fn parse_rate_changes(json: &Json, path: &Path, currency: Currency) -> Result<Ve
     Ok(changes)
 }
 
-fn parse_minimum_balance(json: &Json, path: &Path, currency: Currency) -> Result<Minimum, FieldError> {
-    let fields = Fields::of(json, path, &["amount", "by"])?;
+fn parse_minimum_balance(json: &Json, path: &FieldPath, currency: Currency) -> Result<Minimum, FieldError> {
+    let fields = ObjectFields::of(json, path, &["amount", "by"])?;
     Ok(Minimum {
         amount: fields.required("amount", |json, path| money(json, path, currency))?,
         by: fields.optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
@@ -224,7 +231,7 @@ fn parse_minimum_balance(json: &Json, path: &Path, currency: Currency) -> Result
 }
 
 /// Parses a day count convention by its name or a common alias, or `months`.
-fn parse_day_count(json: &Json, path: &Path) -> Result<Counting, FieldError> {
+fn parse_day_count(json: &Json, path: &FieldPath) -> Result<Counting, FieldError> {
     Counting::from_name(text(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
         path.error(format!("must be one of {}, months", known.join(", ")))
@@ -232,8 +239,8 @@ fn parse_day_count(json: &Json, path: &Path) -> Result<Counting, FieldError> {
 }
 
 /// Parses the interest posting schedule and the month in which the posting year ends.
-fn parse_posting_schedule(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError> {
-    let fields = Fields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
+fn parse_posting_schedule(json: &Json, path: &FieldPath) -> Result<(Posting, Option<u8>), FieldError> {
+    let fields = ObjectFields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
     let parse_u8 = |name: &str, message: &str| {
         fields.optional(name, |json, path| {
             let number: u16 = integer(json, path)?;
@@ -249,7 +256,11 @@ fn parse_posting_schedule(json: &Json, path: &Path) -> Result<(Posting, Option<u
 }
 
 /// Parses a rounding unit, which may be finer than the currency's minor unit.
-fn parse_rounding_unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
+fn parse_rounding_unit(
+    json: &Json,
+    path: &FieldPath,
+    currency: Currency,
+) -> Result<RoundingUnit, FieldError> {
     let digits = decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
         path.error(format!(
@@ -262,7 +273,7 @@ fn parse_rounding_unit(json: &Json, path: &Path, currency: Currency) -> Result<R
 /// which to round.
 fn rounding(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
     fallback: RoundingMode,
 ) -> Result<InterestRounding, FieldError> {
@@ -273,7 +284,7 @@ fn rounding(
             each: RoundedEach::Posting,
         });
     }
-    let fields = Fields::of(json, path, &["mode", "to", "each"])?;
+    let fields = ObjectFields::of(json, path, &["mode", "to", "each"])?;
     Ok(InterestRounding {
         mode: fields.optional("mode", rounding_mode)?.unwrap_or(fallback),
         to: fields
@@ -286,7 +297,7 @@ fn rounding(
 /// Parses the unit whose whole multiples earn interest: an amount, or `true` for one major unit.
 fn parse_interest_bearing_unit(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
 ) -> Result<Option<Money>, FieldError> {
     match json {
@@ -301,10 +312,10 @@ fn parse_interest_bearing_unit(
 /// Parses the overdraft rate and the part of a negative balance that it applies to.
 fn overdraft(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
 ) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
-    let fields = Fields::of(json, path, &["annual_rate", "free", "charged"])?;
+    let fields = ObjectFields::of(json, path, &["annual_rate", "free", "charged"])?;
     let overdraft = Overdraft {
         annual_rate: fields.required("annual_rate", annual_rate)?,
         free: fields.optional("free", |json, path| money(json, path, currency))?.unwrap_or(Money::ZERO),
@@ -316,10 +327,10 @@ fn overdraft(
 /// Parses the introductory rates for the first months.
 fn parse_introductory_rates(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
 ) -> Result<IntroductoryRates, FieldError> {
-    let fields = Fields::of(json, path, &["months", "annual_rate", "tiers"])?;
+    let fields = ObjectFields::of(json, path, &["months", "annual_rate", "tiers"])?;
     let tiers = rates(&fields, currency)?;
     Ok(IntroductoryRates {
         months: fields.required("months", integer)?,
@@ -330,7 +341,7 @@ fn parse_introductory_rates(
 /// Parses one withholding tax or a list of them. Each tax is rounded separately.
 fn withholdings(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
     fallback: InterestRounding,
 ) -> Result<Vec<Withholding>, FieldError> {
@@ -344,11 +355,11 @@ fn withholdings(
 /// mode and a unit.
 fn withholding(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
     fallback: InterestRounding,
 ) -> Result<Withholding, FieldError> {
-    let fields = Fields::of(json, path, &["percent", "rounding"])?;
+    let fields = ObjectFields::of(json, path, &["percent", "rounding"])?;
     let specified =
         fields.optional("rounding", |json, path| rounding(json, path, currency, fallback.mode))?;
     let (mode, to) =
@@ -356,8 +367,8 @@ fn withholding(
     Ok(Withholding { percent: fields.required("percent", percent)?, mode, to })
 }
 
-fn term(json: &Json, path: &Path) -> Result<Term, FieldError> {
-    let fields = Fields::of(json, path, &["months", "matures_on"])?;
+fn term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
+    let fields = ObjectFields::of(json, path, &["months", "matures_on"])?;
     match (fields.optional("months", integer)?, fields.optional("matures_on", day)?) {
         (Some(months), None) => Ok(Term::Months(months)),
         (None, Some(day)) => Ok(Term::MaturesOn(day)),
@@ -369,9 +380,9 @@ fn term(json: &Json, path: &Path) -> Result<Term, FieldError> {
 }
 
 /// Parses rates that depend on how long the deposit was held.
-fn held_rates(json: &Json, path: &Path) -> Result<Vec<HeldRate>, FieldError> {
+fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HeldRate>, FieldError> {
     parse_each(json, path, |json, path| {
-        let fields = Fields::of(json, path, &["months", "annual_rate"])?;
+        let fields = ObjectFields::of(json, path, &["months", "annual_rate"])?;
         Ok(HeldRate {
             months: fields.required("months", integer)?,
             annual_rate: fields.required("annual_rate", annual_rate)?,
@@ -382,11 +393,11 @@ fn held_rates(json: &Json, path: &Path) -> Result<Vec<HeldRate>, FieldError> {
 /// Parses the early withdrawal terms and the rates by holding period.
 fn parse_early_withdrawal(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     currency: Currency,
 ) -> Result<(Early, Vec<HeldRate>), FieldError> {
-    let fields = Fields::of(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
-    let mut held_rates = fields.optional("held_rates", held_rates)?.unwrap_or_default();
+    let fields = ObjectFields::of(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
+    let mut held_rates = fields.optional("held_rates", parse_holding_period_rates)?.unwrap_or_default();
     held_rates.sort_by_key(|held| held.months);
     let early = Early {
         way: fields.required("way", early_way)?,
@@ -398,8 +409,8 @@ fn parse_early_withdrawal(
     Ok((early, held_rates))
 }
 
-fn after_maturity(json: &Json, path: &Path) -> Result<AfterMaturity, FieldError> {
-    let fields = Fields::of(json, path, &["annual_rate", "on"])?;
+fn after_maturity(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
+    let fields = ObjectFields::of(json, path, &["annual_rate", "on"])?;
     Ok(AfterMaturity {
         annual_rate: fields.required("annual_rate", annual_rate)?,
         on: fields.optional("on", matured_on)?.unwrap_or(MaturedOn::Deposit),

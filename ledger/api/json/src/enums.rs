@@ -7,7 +7,7 @@ use fen_book::decision::{DecisionCause, DecisionOutcome, ScoreScale};
 use fen_book::loan::allocation::{Direction, InAdvance, Target};
 use fen_book::loan::classes::Class;
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment};
-use fen_book::loan::event::{ChargeKind, DebtKind};
+use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::holidays::{Roll, WEEKDAYS};
 use fen_book::loan::product::LineKind;
 use fen_book::loan::product_status::ProductStatus;
@@ -36,7 +36,7 @@ macro_rules! enumerations {
 }
 
 /// Returns the statuses of write operations.
-pub fn statuses() -> Vec<Enumeration> {
+pub fn status_enumerations() -> Vec<Enumeration> {
     let mut statuses = enumerations![
         "AccountStatus" CreateAccountStatus,
         "TransferStatus" CreateTransferStatus,
@@ -65,7 +65,7 @@ fn distinct_status_names(name_of: fn(u16) -> Option<&'static str>) -> Vec<&'stat
 }
 
 /// Returns the enumerations other than statuses.
-pub fn choices() -> Vec<Enumeration> {
+pub fn non_status_enumerations() -> Vec<Enumeration> {
     let mut choices = enumerations![
         "AllocationDirection" Direction,
         "Amortisation" Amortisation,
@@ -77,7 +77,7 @@ pub fn choices() -> Vec<Enumeration> {
         "CollateralKind" CollateralKind,
         "Compounding" Compounding,
         "CustomerState" CustomerState,
-        "DebtKind" DebtKind,
+        "DebtKind" WaivedDebtKind,
         "DayCount" DayCount,
         "DecisionCause" DecisionCause,
         "DecisionOutcome" DecisionOutcome,

@@ -6,28 +6,28 @@ use std::fmt;
 
 /// Maximum number of fields in one object. Far above what any record needs, it keeps the duplicate check
 /// cheap.
-const FIELDS_MAX: usize = 96;
+const OBJECT_FIELDS_MAX: usize = 96;
 
 /// The location of a value: a linked list of segments on the stack, formatted only when there is an error.
 #[derive(Clone, Copy, Debug)]
-pub enum Path<'p> {
+pub enum FieldPath<'p> {
     /// The root: the entire input line.
     Root,
     /// A field of the parent object.
-    Field(&'p Path<'p>, &'p str),
+    Field(&'p FieldPath<'p>, &'p str),
     /// An element of the parent list.
-    Element(&'p Path<'p>, usize),
+    Element(&'p FieldPath<'p>, usize),
 }
 
-impl<'p> Path<'p> {
+impl<'p> FieldPath<'p> {
     /// Returns the path of the field `name` under this path.
-    pub fn field(&'p self, name: &'p str) -> Path<'p> {
-        Path::Field(self, name)
+    pub fn field(&'p self, name: &'p str) -> FieldPath<'p> {
+        FieldPath::Field(self, name)
     }
 
     /// Returns the path of the list element at `index` under this path.
-    pub fn element(&'p self, index: usize) -> Path<'p> {
-        Path::Element(self, index)
+    pub fn element(&'p self, index: usize) -> FieldPath<'p> {
+        FieldPath::Element(self, index)
     }
 
     /// Creates an error located at this path.
@@ -36,13 +36,13 @@ impl<'p> Path<'p> {
     }
 }
 
-impl fmt::Display for Path<'_> {
+impl fmt::Display for FieldPath<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Path::Root => Ok(()),
-            Path::Field(Path::Root, name) => f.write_str(name),
-            Path::Field(parent, name) => write!(f, "{parent}.{name}"),
-            Path::Element(parent, index) => write!(f, "{parent}[{index}]"),
+            FieldPath::Root => Ok(()),
+            FieldPath::Field(FieldPath::Root, name) => f.write_str(name),
+            FieldPath::Field(parent, name) => write!(f, "{parent}.{name}"),
+            FieldPath::Element(parent, index) => write!(f, "{parent}[{index}]"),
         }
     }
 }
@@ -59,13 +59,13 @@ pub struct FieldError {
 /// Returns the fields of an object, rejecting duplicates.
 pub fn object<'j, 'a>(
     json: &'j Json<'a>,
-    path: &Path,
+    path: &FieldPath,
 ) -> Result<&'j [(std::borrow::Cow<'a, str>, Json<'a>)], FieldError> {
     let Json::Object(fields) = json else {
         return Err(path.error(format!("must be an object, not {}", json.kind())));
     };
-    if fields.len() > FIELDS_MAX {
-        return Err(path.error(format!("{} fields; at most {FIELDS_MAX} are allowed", fields.len())));
+    if fields.len() > OBJECT_FIELDS_MAX {
+        return Err(path.error(format!("{} fields; at most {OBJECT_FIELDS_MAX} are allowed", fields.len())));
     }
     for (index, (name, _)) in fields.iter().enumerate() {
         if fields[..index].iter().any(|(earlier, _)| earlier == name) {
@@ -76,7 +76,7 @@ pub fn object<'j, 'a>(
 }
 
 /// Returns the elements of a list.
-pub fn list<'j, 'a>(json: &'j Json<'a>, path: &Path) -> Result<&'j [Json<'a>], FieldError> {
+pub fn list<'j, 'a>(json: &'j Json<'a>, path: &FieldPath) -> Result<&'j [Json<'a>], FieldError> {
     match json {
         Json::List(values) => Ok(values),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::Object(_) => {
@@ -88,14 +88,14 @@ pub fn list<'j, 'a>(json: &'j Json<'a>, path: &Path) -> Result<&'j [Json<'a>], F
 /// Parses each element of a list with `read`.
 pub(crate) fn parse_each<T>(
     json: &Json,
-    path: &Path,
-    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+    path: &FieldPath,
+    read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
     list(json, path)?.iter().enumerate().map(|(index, json)| read(json, &path.element(index))).collect()
 }
 
 /// Parses a string.
-pub fn text<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
+pub fn text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::List(_) | Json::Object(_) => {
@@ -105,7 +105,7 @@ pub fn text<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> 
 }
 
 /// Parses `true` or `false`.
-pub fn boolean(json: &Json, path: &Path) -> Result<bool, FieldError> {
+pub fn boolean(json: &Json, path: &FieldPath) -> Result<bool, FieldError> {
     match json {
         Json::Boolean(value) => Ok(*value),
         Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
@@ -115,13 +115,13 @@ pub fn boolean(json: &Json, path: &Path) -> Result<bool, FieldError> {
 }
 
 /// Parses an integer from 0 to the type's maximum, given as a JSON number or a string of decimal digits.
-pub fn integer<T: TryFrom<u128> + BoundedInteger>(json: &Json, path: &Path) -> Result<T, FieldError> {
-    let value = decimal(digits(json, path)?, path, T::MAX_VALUE)?;
+pub fn integer<T: TryFrom<u128> + BoundedInteger>(json: &Json, path: &FieldPath) -> Result<T, FieldError> {
+    let value = parse_decimal_integer(number_text(json, path)?, path, T::MAX_VALUE)?;
     T::try_from(value).map_err(|_| path.error(format!("exceeds the maximum of {}", T::MAX_VALUE)))
 }
 
 /// Parses an amount in minor units: an integer, or `"max"` for 2^128 - 1.
-pub fn money(json: &Json, path: &Path) -> Result<u128, FieldError> {
+pub fn parse_minor_units(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
     match json {
         Json::Text(text) if text == "max" => Ok(u128::MAX),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
@@ -131,8 +131,8 @@ pub fn money(json: &Json, path: &Path) -> Result<u128, FieldError> {
 }
 
 /// Parses an id: an integer, a hexadecimal string (`0x...`) or a UUID string.
-pub fn id(json: &Json, path: &Path) -> Result<u128, FieldError> {
-    let digits = digits(json, path)?;
+pub fn id(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
+    let digits = number_text(json, path)?;
     if let Some(hex) = digits.strip_prefix("0x") {
         return hexadecimal(hex)
             .ok_or_else(|| path.error("0x must be followed by 1 to 32 hexadecimal digits"));
@@ -140,7 +140,7 @@ pub fn id(json: &Json, path: &Path) -> Result<u128, FieldError> {
     if let Some(hex) = uuid_digits(digits) {
         return hexadecimal(&hex).ok_or_else(|| path.error("is not a UUID"));
     }
-    decimal(digits, path, u128::MAX)
+    parse_decimal_integer(digits, path, u128::MAX)
 }
 
 /// Parses an id from plain text, such as a command-line argument or a configuration value.
@@ -148,18 +148,18 @@ pub fn id(json: &Json, path: &Path) -> Result<u128, FieldError> {
 /// # Errors
 /// Returns an error message if `text` is not a valid id.
 pub fn parse_id(text: &str) -> Result<u128, String> {
-    id(&Json::Text(text.into()), &Path::Root).map_err(|error| error.reason)
+    id(&Json::Text(text.into()), &FieldPath::Root).map_err(|error| error.reason)
 }
 
 /// A type that can be parsed from a JSON field.
 pub(crate) trait FieldValue: Sized {
-    fn read(json: &Json, path: &Path) -> Result<Self, FieldError>;
+    fn read(json: &Json, path: &FieldPath) -> Result<Self, FieldError>;
 }
 
 macro_rules! field_values {
     ($($type:ty: |$json:ident, $path:ident| $read:expr;)*) => {$(
         impl FieldValue for $type {
-            fn read($json: &Json, $path: &Path) -> Result<Self, FieldError> {
+            fn read($json: &Json, $path: &FieldPath) -> Result<Self, FieldError> {
                 $read
             }
         }
@@ -225,7 +225,7 @@ impl BoundedInteger for u128 {
 }
 
 /// Returns the text of a number, or of a string that is expected to contain one.
-fn digits<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
+fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, FieldError> {
     match json {
         Json::Number(digits) => Ok(digits),
         Json::Text(text) => Ok(text),
@@ -235,7 +235,7 @@ fn digits<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
     }
 }
 
-fn decimal(digits: &str, path: &Path, max: u128) -> Result<u128, FieldError> {
+fn parse_decimal_integer(digits: &str, path: &FieldPath, max: u128) -> Result<u128, FieldError> {
     if digits.is_empty() {
         return Err(path.error("must be an integer, not an empty string"));
     }
@@ -275,12 +275,12 @@ fn quote_truncated(text: &str) -> String {
 }
 
 /// Returns the value of a required field, or an error if it is missing.
-pub fn required<T>(value: Option<T>, path: &Path, name: &str) -> Result<T, FieldError> {
+pub fn required<T>(value: Option<T>, path: &FieldPath, name: &str) -> Result<T, FieldError> {
     value.ok_or_else(|| path.field(name).error("is missing"))
 }
 
 /// Creates the error for a field that is not in `known`.
-pub fn unknown_field(path: &Path, known: &[&str]) -> FieldError {
+pub fn unknown_field(path: &FieldPath, known: &[&str]) -> FieldError {
     path.error(format!("is an unknown field; expected one of {}", known.join(", ")))
 }
 
@@ -289,8 +289,8 @@ mod tests {
     use super::*;
     use crate::parse;
 
-    fn read<T>(text: &str, read: impl Fn(&Json, &Path) -> Result<T, FieldError>) -> Result<T, String> {
-        read(&parse(text).unwrap(), &Path::Root.field("x")).map_err(|error| error.reason)
+    fn read<T>(text: &str, read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>) -> Result<T, String> {
+        read(&parse(text).unwrap(), &FieldPath::Root.field("x")).map_err(|error| error.reason)
     }
 
     #[test]
@@ -332,25 +332,25 @@ mod tests {
 
     #[test]
     fn only_amounts_accept_max() {
-        assert_eq!(read("\"max\"", money), Ok(u128::MAX));
-        assert_eq!(read("\"1\"", money), Ok(1));
-        assert!(read("\"MAX\"", money).is_err());
-        assert!(read("\"0x10\"", money).is_err());
+        assert_eq!(read("\"max\"", parse_minor_units), Ok(u128::MAX));
+        assert_eq!(read("\"1\"", parse_minor_units), Ok(1));
+        assert!(read("\"MAX\"", parse_minor_units).is_err());
+        assert!(read("\"0x10\"", parse_minor_units).is_err());
     }
 
     #[test]
     fn paths_display_in_dot_and_index_notation() {
-        let events = Path::Root.field("events");
+        let events = FieldPath::Root.field("events");
         let event = events.element(3);
         let flags = event.field("flags");
         assert_eq!(flags.element(0).to_string(), "events[3].flags[0]");
-        assert_eq!(Path::Root.to_string(), "");
+        assert_eq!(FieldPath::Root.to_string(), "");
     }
 
     #[test]
     fn duplicate_field_is_rejected() {
         let json = parse("{\"id\":1,\"code\":2,\"id\":1}").unwrap();
-        let error = object(&json, &Path::Root).unwrap_err();
+        let error = object(&json, &FieldPath::Root).unwrap_err();
         assert_eq!((error.field.as_str(), error.reason.as_str()), ("id", "is given twice"));
     }
 }

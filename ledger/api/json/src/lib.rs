@@ -8,7 +8,7 @@
 //! Objects keep their fields in order, including duplicates, so that a duplicate field can be reported
 //! instead of one value being chosen silently.
 //!
-//! **Limits.** [`DEPTH_MAX`] levels of nesting; the caller limits the input length. **Not supported, by
+//! **Limits.** [`JSON_DEPTH_MAX`] levels of nesting; the caller limits the input length. **Not supported, by
 //! design.** Floats, comments, trailing commas and lone surrogates are all rejected. Executing a command is
 //! the job of a ledger or a cluster. Tested in this crate, against `serde_json` in `tests` below, and through
 //! the binary in `ops/fen/tests`.
@@ -46,7 +46,8 @@ mod write;
 
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
-    FieldError, Path, boolean, id, integer, list, money, object, parse_id, required, text, unknown_field,
+    FieldError, FieldPath, boolean, id, integer, list, object, parse_id, parse_minor_units, required, text,
+    unknown_field,
 };
 pub use parse::{SyntaxError, parse, parse_request};
 
@@ -54,7 +55,7 @@ use std::borrow::Cow;
 use std::fmt::Write as _;
 
 /// Maximum nesting depth. A command needs four levels, and a product with its tables needs six.
-pub const DEPTH_MAX: usize = 32;
+pub const JSON_DEPTH_MAX: usize = 32;
 
 /// A JSON value that borrows from the input where possible.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -88,7 +89,7 @@ impl Json<'_> {
 }
 
 /// Writes `text` as a JSON string, quotes included.
-pub fn write_text(out: &mut String, text: &str) {
+pub fn write_json_string(out: &mut String, text: &str) {
     out.push('"');
     for character in text.chars() {
         match character {
@@ -115,7 +116,7 @@ mod tests {
         for text in ["", "plain", "quote \" and \\", "tab\tline\nreturn\r", "\u{1}\u{1f}", "žluťoučký 分 🪙"]
         {
             let mut written = String::new();
-            write_text(&mut written, text);
+            write_json_string(&mut written, text);
             assert_eq!(serde_json::from_str::<String>(&written).unwrap(), text);
             assert_eq!(parse(&written).unwrap(), Json::Text(text.into()));
         }

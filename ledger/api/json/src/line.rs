@@ -1,8 +1,8 @@
 //! Parses the fields that accompany `op` in a line. Fields that the op does not define are rejected.
 
 use crate::fields::parse_each;
-use crate::terms::Fields;
-use crate::{FieldError, Json, Path, id, list, required, unknown_field};
+use crate::terms::ObjectFields;
+use crate::{FieldError, FieldPath, Json, id, list, required, unknown_field};
 use fen_book::EVENTS_MAX;
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use std::borrow::Cow;
 pub(crate) type Field<'a> = (Cow<'a, str>, Json<'a>);
 
 /// Returns the values of the op's fields other than `op`, in the order of `names`. An absent field is `None`.
-pub(crate) fn values<'j, 'a, const N: usize>(
+pub(crate) fn field_values<'j, 'a, const N: usize>(
     fields: &'j [Field<'a>],
     names: [&'static str; N],
 ) -> Result<[Option<&'j Json<'a>>; N], FieldError> {
@@ -21,7 +21,7 @@ pub(crate) fn values<'j, 'a, const N: usize>(
             None if field == "op" => {}
             None => {
                 let known: Vec<&str> = std::iter::once("op").chain(names).collect();
-                return Err(unknown_field(&Path::Root.field(field), &known));
+                return Err(unknown_field(&FieldPath::Root.field(field), &known));
             }
         }
     }
@@ -33,16 +33,16 @@ pub(crate) fn single_field<'j, 'a>(
     fields: &'j [Field<'a>],
     name: &'static str,
 ) -> Result<&'j Json<'a>, FieldError> {
-    let [value] = values(fields, [name])?;
-    required(value, &Path::Root, name)
+    let [value] = field_values(fields, [name])?;
+    required(value, &FieldPath::Root, name)
 }
 
 /// Parses the records of a batch, each with `read`.
-pub(crate) fn elements<T>(
+pub(crate) fn parse_batch_field<T>(
     fields: &[Field],
     name: &'static str,
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+    read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
     batch(single_field(fields, name)?, name, count_max, read)
 }
@@ -52,9 +52,9 @@ pub(crate) fn batch<T>(
     json: &Json,
     name: &str,
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+    read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    let path = Path::Root.field(name);
+    let path = FieldPath::Root.field(name);
     let values = list(json, &path)?;
     if values.len() > count_max {
         let reason = format!(
@@ -71,13 +71,13 @@ pub(crate) fn events<T>(
     json: &Json,
     fields: &[Field],
     count_max: usize,
-    read: impl Fn(&Json, &Path) -> Result<T, FieldError>,
+    read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    let root = Path::Root;
+    let root = FieldPath::Root;
     let Some((_, events)) = fields.iter().find(|(name, _)| name == "events") else {
         return Ok(vec![read(json, &root)?]);
     };
-    Fields::of(json, &root, &["op", "events"])?;
+    ObjectFields::of(json, &root, &["op", "events"])?;
     let path = root.field("events");
     let count = list(events, &path)?.len();
     if count > count_max {
@@ -87,6 +87,6 @@ pub(crate) fn events<T>(
 }
 
 /// Parses the `ids` of a lookup.
-pub(crate) fn ids<T>(fields: &[Field], to_id: impl Fn(u128) -> T) -> Result<Vec<T>, FieldError> {
-    elements(fields, "ids", EVENTS_MAX, |json, path| id(json, path).map(&to_id))
+pub(crate) fn parse_lookup_ids<T>(fields: &[Field], to_id: impl Fn(u128) -> T) -> Result<Vec<T>, FieldError> {
+    parse_batch_field(fields, "ids", EVENTS_MAX, |json, path| id(json, path).map(&to_id))
 }

@@ -4,9 +4,9 @@ use crate::line::Field;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::loans::{reschedule, write_reschedule};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
-use crate::responses::{Minor, ToResponse as _, responses};
-use crate::terms::{Fields, day};
-use crate::{FieldError, Json, Path, id};
+use crate::responses::{MinorUnits, ToResponse as _, responses};
+use crate::terms::{ObjectFields, day};
+use crate::{FieldError, FieldPath, Json, id};
 use fen_book::Book;
 use fen_book::loan::order::{LoanId, Reschedule};
 use fen_book::loan::status::LoanStatus;
@@ -15,7 +15,7 @@ use fen_terms::Day;
 
 /// A request for the amount that settles a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct QuoteRequest {
+pub struct PayoffQuoteRequest {
     /// The loan.
     pub loan_id: LoanId,
     /// The settlement date. Defaults to the business date.
@@ -24,7 +24,7 @@ pub struct QuoteRequest {
 
 /// A request for a loan as a rescheduling would leave it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PreviewRequest {
+pub struct ReschedulePreviewRequest {
     /// The loan.
     pub loan_id: LoanId,
     /// The effective date of the rescheduling. Defaults to the business date.
@@ -43,12 +43,12 @@ responses! {
         /// `created`, or the reason why there is no quote. The amounts are then zero.
         status: String as LoanStatus,
         /// The amount to pay: the total owed, less interest paid in advance and any overpayment.
-        payoff: Minor,
+        payoff: MinorUnits,
         /// The amounts owed on that date.
         owed: ComponentAmounts,
         /// The interest that was paid for later days, which the settlement refunds.
-        interest_paid_in_advance: Minor,
-        overpaid: Minor,
+        interest_paid_in_advance: MinorUnits,
+        overpaid: MinorUnits,
     }
 
     /// The result that a rescheduling would have.
@@ -77,7 +77,7 @@ fn date_field(name: &str, date: Option<Day>) -> String {
     date.map(|date| format!(",\"{name}\":\"{date}\"")).unwrap_or_default()
 }
 
-impl ReportRequest for QuoteRequest {
+impl ReportRequest for PayoffQuoteRequest {
     const FORM: ReportParameters = ReportParameters::Query(&[QueryParameter::new(
         "on",
         "date",
@@ -86,7 +86,7 @@ impl ReportRequest for QuoteRequest {
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
-        let fields = Fields::of(&json, &Path::Root, &["op", "loan_id", "on"])?;
+        let fields = ObjectFields::of(&json, &FieldPath::Root, &["op", "loan_id", "on"])?;
         Ok(Self { loan_id: fields.required("loan_id", id)?, on: fields.optional("on", day)? })
     }
 
@@ -99,7 +99,7 @@ impl ReportRequest for QuoteRequest {
     }
 }
 
-impl QuoteRequest {
+impl PayoffQuoteRequest {
     /// Computes the quote. Returns `None` if the book does not hold the loan.
     pub fn evaluate(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
@@ -112,15 +112,17 @@ impl QuoteRequest {
             account_id,
             on: self.on.or(today)?.to_string(),
             status: status_of(&result),
-            payoff: Minor(quote.map_or(0, |quote| quote.payoff.get())),
+            payoff: MinorUnits(quote.map_or(0, |quote| quote.payoff.get())),
             owed: quote.map(|quote| quote.owed).unwrap_or_default().to_response(),
-            interest_paid_in_advance: Minor(quote.map_or(0, |quote| quote.interest_paid_in_advance.get())),
-            overpaid: Minor(quote.map_or(0, |quote| quote.overpaid.get())),
+            interest_paid_in_advance: MinorUnits(
+                quote.map_or(0, |quote| quote.interest_paid_in_advance.get()),
+            ),
+            overpaid: MinorUnits(quote.map_or(0, |quote| quote.overpaid.get())),
         })
     }
 }
 
-impl ReportRequest for PreviewRequest {
+impl ReportRequest for ReschedulePreviewRequest {
     const FORM: ReportParameters = ReportParameters::Query(&[
         QueryParameter::new("effective_on", "date", "The effective date; defaults to the business date"),
         QueryParameter::new("from", "date", "The due date to move; requires `to`"),
@@ -139,7 +141,7 @@ impl ReportRequest for PreviewRequest {
         let json = Json::Object(fields.to_vec());
         let common: &[&str] = &["op", "loan_id", "effective_on"];
         let known = [common, WriteOperation::Reschedule.spec().fields].concat();
-        let fields = Fields::of(&json, &Path::Root, &known)?;
+        let fields = ObjectFields::of(&json, &FieldPath::Root, &known)?;
         Ok(Self {
             loan_id: fields.required("loan_id", id)?,
             effective_on: fields.optional("effective_on", day)?,
@@ -159,7 +161,7 @@ impl ReportRequest for PreviewRequest {
     }
 }
 
-impl PreviewRequest {
+impl ReschedulePreviewRequest {
     /// Computes the preview. Returns `None` if the book does not hold the loan.
     pub fn evaluate(&self, book: &Book) -> Option<LoanPreviewResponse> {
         let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;

@@ -1,9 +1,9 @@
 //! Loan responses of `exec`: outcomes, day-end results, and loans with their instalments.
 
 use super::reply::JsonResponse;
-use crate::products::rate_per;
-use crate::responses::{Minor, ToResponse as _, responses};
-use crate::write_text;
+use crate::products::rate_period_name;
+use crate::responses::{MinorUnits, ToResponse as _, responses};
+use crate::write_json_string;
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::order::LoanId;
@@ -30,7 +30,7 @@ impl JsonResponse for DayEndReply {
         let Outcome { timestamp, status } = self.outcome;
         put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"business_date\":");
         match Day::from_number(self.business_date.get()) {
-            Some(day) => write_text(out, &day.to_string()),
+            Some(day) => write_json_string(out, &day.to_string()),
             None => out.push_str("null"),
         }
         put!(out, ",\"loans\":{}}}", self.loans);
@@ -40,10 +40,10 @@ impl JsonResponse for DayEndReply {
 responses! {
     /// An amount broken down by component.
     struct ComponentAmounts: Copy, Default of |parts: &Parts| {
-        principal: Minor,
-        interest: Minor,
-        fees: Minor,
-        penalties: Minor,
+        principal: MinorUnits,
+        interest: MinorUnits,
+        fees: MinorUnits,
+        penalties: MinorUnits,
     }
 
     /// An instalment, a down payment or a later charge.
@@ -60,7 +60,7 @@ responses! {
         waived: ComponentAmounts,
         written_off: ComponentAmounts,
         /// The part of the interest paid by a third party.
-        subsidised: Minor,
+        subsidised: MinorUnits,
         outstanding: ComponentAmounts = row.outstanding().to_response(),
     }
 
@@ -73,14 +73,14 @@ responses! {
         as_of: String as date,
         state: String as LoanState = loan.state.name().to_owned(),
         /// The amount disbursed.
-        drawn: Minor,
-        overpaid: Minor,
+        drawn: MinorUnits,
+        overpaid: MinorUnits,
         /// The amount that settles the loan today.
-        payoff: Minor,
+        payoff: MinorUnits,
         /// Interest accrued up to today but not yet billed.
-        accrued: Minor,
+        accrued: MinorUnits,
         /// The credit limit, if the loan is a credit line.
-        line: Option<Minor>,
+        line: Option<MinorUnits>,
         /// The buyer, if the loan was sold.
         owner: Option<String> as id,
         /// The outstanding amounts, including future interest.
@@ -100,7 +100,7 @@ responses! {
         instalments: Vec<InstalmentView> = instalments(&loan.rows),
         // A cluster running the first release returns none of the following fields.
         rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
-        rate_per: Option<String> as RatePer [skip_serializing_if = "Option::is_none"] = Some(rate_per(loan.rate.basis).to_owned()),
+        rate_per: Option<String> as RatePer [skip_serializing_if = "Option::is_none"] = Some(rate_period_name(loan.rate.basis).to_owned()),
         /// The date of the last change of the rate.
         rate_since: Option<String> as date [skip_serializing_if = "Option::is_none"] = None,
         /// The annualised cost, including all fees.
@@ -112,20 +112,20 @@ responses! {
             = loan.given_up.as_ref().map(|given_up| given_up.on.to_string()),
         given_up: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.parts.to_response()),
-        recovered: Option<Minor> [skip_serializing_if = "Option::is_none"]
+        recovered: Option<MinorUnits> [skip_serializing_if = "Option::is_none"]
             = loan.given_up.as_ref().map(|given_up| given_up.recovered.to_response()),
         /// The amount that the borrower of a written-off loan still owes.
-        recoverable: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
+        recoverable: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
         /// The reference of a floating rate, in percent a year.
         reference_rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = None,
         /// The margin over the reference rate, in percentage points. It may be negative.
         margin: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = None,
         /// The amortised disbursement fees that are not income yet.
-        unearned_fee: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
+        unearned_fee: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
         /// The price for which the loan was sold.
-        sale_price: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
+        sale_price: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
         /// The price less the carrying amount before provisions. A loss is negative.
-        sale_gain: Option<Minor> [skip_serializing_if = "Option::is_none"] = None,
+        sale_gain: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
     }
 
     /// A summary of a loan in a borrower's loan list. `lookup_loans` returns the details.
@@ -136,16 +136,16 @@ responses! {
         as_of: String as date,
         state: String as LoanState = loan.state.name().to_owned(),
         /// The amount disbursed.
-        drawn: Minor,
+        drawn: MinorUnits,
         /// The outstanding amounts, including future interest.
         balances: ComponentAmounts = loan.outstanding.to_response(),
         /// The part that is past due.
-        overdue: Minor = loan.overdue.total().to_response(),
+        overdue: MinorUnits = loan.overdue.total().to_response(),
         days_past_due: u32 = loan.standing.days_past_due,
         class: String as LoanClass = loan.standing.class.name().to_owned(),
         /// The due date of the first unpaid instalment due today or later.
         next_due_on: Option<String> as date = next_due(loan).map(|row| row.due_on.to_string()),
-        next_due: Option<Minor> = next_due(loan).map(|row| row.outstanding().total().to_response()),
+        next_due: Option<MinorUnits> = next_due(loan).map(|row| row.outstanding().total().to_response()),
     }
 }
 
@@ -160,8 +160,8 @@ fn instalments(rows: &[Row]) -> Vec<InstalmentView> {
 
 impl ComponentAmounts {
     /// Returns the sum of all components.
-    pub fn total(&self) -> Minor {
-        Minor(self.principal.0 + self.interest.0 + self.fees.0 + self.penalties.0)
+    pub fn total(&self) -> MinorUnits {
+        MinorUnits(self.principal.0 + self.interest.0 + self.fees.0 + self.penalties.0)
     }
 }
 
@@ -191,15 +191,15 @@ impl LoanResponse {
     }
 
     /// Returns the interest that was paid for future days, which an early settlement refunds.
-    pub fn interest_paid_in_advance(&self) -> Minor {
+    pub fn interest_paid_in_advance(&self) -> MinorUnits {
         let owed = self.owed_today.map_or(0, |owed| owed.total().0);
-        Minor((owed - self.overpaid.0 - self.payoff.0).max(0))
+        MinorUnits((owed - self.overpaid.0 - self.payoff.0).max(0))
     }
 
     /// Returns the future interest and fees in the schedule, beyond what is owed today.
-    pub fn future_interest_and_fees(&self) -> Option<Minor> {
+    pub fn future_interest_and_fees(&self) -> Option<MinorUnits> {
         let owed_today = self.owed_today?;
         let interest_and_fees = |parts: &ComponentAmounts| parts.interest.0 + parts.fees.0;
-        Some(Minor(interest_and_fees(&self.balances) - interest_and_fees(&owed_today)))
+        Some(MinorUnits(interest_and_fees(&self.balances) - interest_and_fees(&owed_today)))
     }
 }

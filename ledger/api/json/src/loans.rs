@@ -2,11 +2,11 @@
 //! A line is either a single event or has several in `events`.
 
 use crate::line::{Field, events};
-use crate::terms::{Fields, PRODUCT_TERM_FIELDS, booking_date, day, percent, period, specified_terms};
+use crate::terms::{ObjectFields, PRODUCT_TERM_FIELDS, booking_date, day, percent, period, specified_terms};
 use crate::write::{append, write_date};
-use crate::{FieldError, Json, Path, boolean, id, integer, money, text};
+use crate::{FieldError, FieldPath, Json, boolean, id, integer, parse_minor_units, text};
 use fen_book::loan::allocation::InAdvance;
-use fen_book::loan::event::{ChargeKind, DebtKind};
+use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, Amount, BusinessDate, EVENTS_MAX};
@@ -27,20 +27,21 @@ pub struct LoanEvent {
 
 /// Parses the events of a line. `op` must be one of [`LOAN_OPS`].
 pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEvent>, FieldError> {
-    let op = WriteOperation::from_name(op).ok_or_else(|| Path::Root.field("op").error(NOT_A_LOAN_EVENT))?;
+    let op =
+        WriteOperation::from_name(op).ok_or_else(|| FieldPath::Root.field("op").error(NOT_A_LOAN_EVENT))?;
     let has_terms = matches!(op, WriteOperation::OpenLine | WriteOperation::Disburse);
     let terms: &[&str] = if has_terms { &PRODUCT_TERM_FIELDS } else { &[] };
     let known = [&["op"], op.spec().area.common_fields(), op.spec().fields, terms].concat();
     events(json, fields, EVENTS_MAX, |json, path| {
         // An event has an `op` field only when it is the line itself.
-        let known = if matches!(path, Path::Root) { &known[..] } else { &known[1..] };
-        loan_event(op, &Fields::of(json, path, known)?)
+        let known = if matches!(path, FieldPath::Root) { &known[..] } else { &known[1..] };
+        loan_event(op, &ObjectFields::of(json, path, known)?)
     })
 }
 
 const NOT_A_LOAN_EVENT: &str = "is not a loan event";
 
-fn loan_event(op: WriteOperation, fields: &Fields) -> Result<LoanEvent, FieldError> {
+fn loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEvent, FieldError> {
     Ok(LoanEvent {
         id: fields.optional("id", id)?.unwrap_or_default(),
         loan_id: fields.optional("loan_id", id)?,
@@ -50,18 +51,24 @@ fn loan_event(op: WriteOperation, fields: &Fields) -> Result<LoanEvent, FieldErr
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
-fn parse_action(op: WriteOperation, fields: &Fields) -> Result<LoanAction, FieldError> {
+fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction, FieldError> {
     let account_id = fields.optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
-    let read: fn(&Json, &Path) -> Result<u128, FieldError> =
-        if op == WriteOperation::Repay { money_or_due } else { money };
+    let read: fn(&Json, &FieldPath) -> Result<u128, FieldError> =
+        if op == WriteOperation::Repay { money_or_due } else { parse_minor_units };
     let amount = fields.optional("amount", read)?.map(Amount::new).unwrap_or_default();
     let event_id = fields.optional("event_id", id)?.unwrap_or_default();
     Ok(match op {
-        WriteOperation::OpenLine => LoanAction::OpenLine(Box::new(opening(fields, account_id, amount)?)),
-        WriteOperation::Disburse => LoanAction::Disburse(Box::new(opening(fields, account_id, amount)?)),
-        WriteOperation::Repay => {
-            LoanAction::Repay { account_id, amount, in_advance: fields.optional("in_advance", in_advance)? }
+        WriteOperation::OpenLine => {
+            LoanAction::OpenLine(Box::new(parse_loan_opening(fields, account_id, amount)?))
         }
+        WriteOperation::Disburse => {
+            LoanAction::Disburse(Box::new(parse_loan_opening(fields, account_id, amount)?))
+        }
+        WriteOperation::Repay => LoanAction::Repay {
+            account_id,
+            amount,
+            in_advance: fields.optional("in_advance", parse_advance_allocation)?,
+        },
         WriteOperation::Prepay => LoanAction::Prepay { account_id, amount },
         WriteOperation::Charge => LoanAction::Charge {
             kind: fields.required("kind", charge_kind)?,
@@ -84,7 +91,7 @@ fn parse_action(op: WriteOperation, fields: &Fields) -> Result<LoanAction, Field
         WriteOperation::Recover => LoanAction::Recover { account_id, amount },
         WriteOperation::SellLoan => {
             let owner = fields.optional("owner", id)?.unwrap_or_default();
-            match fields.optional("price", money)? {
+            match fields.optional("price", parse_minor_units)? {
                 Some(price) => LoanAction::SellAt { owner, price: Amount::new(price) },
                 None => LoanAction::Sell { owner },
             }
@@ -93,20 +100,25 @@ fn parse_action(op: WriteOperation, fields: &Fields) -> Result<LoanAction, Field
             LoanAction::WaiveDebt { kind: fields.required("kind", debt_kind)?, amount }
         }
         // An omitted amount must not forgive the whole loan.
-        WriteOperation::SettleLoan => {
-            LoanAction::Settle { account_id, amount: Amount::new(fields.required("amount", money)?) }
-        }
+        WriteOperation::SettleLoan => LoanAction::Settle {
+            account_id,
+            amount: Amount::new(fields.required("amount", parse_minor_units)?),
+        },
         _ => return Err(fields.path_of("op").error(NOT_A_LOAN_EVENT)),
     })
 }
 
 /// Parses an amount, or `"due"` for the amount currently due.
-fn money_or_due(json: &Json, path: &Path) -> Result<u128, FieldError> {
+fn money_or_due(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
     let is_due = matches!(json, Json::Text(text) if text == "due");
-    if is_due { Ok(DUE.get()) } else { money(json, path) }
+    if is_due { Ok(DUE.get()) } else { parse_minor_units(json, path) }
 }
 
-fn opening(fields: &Fields, account_id: AccountId, amount: Amount) -> Result<Opening, FieldError> {
+fn parse_loan_opening(
+    fields: &ObjectFields,
+    account_id: AccountId,
+    amount: Amount,
+) -> Result<Opening, FieldError> {
     Ok(Opening {
         product_id: fields.optional("product_id", id)?.unwrap_or_default(),
         account_id,
@@ -123,7 +135,7 @@ fn opening(fields: &Fields, account_id: AccountId, amount: Amount) -> Result<Ope
     })
 }
 
-pub(crate) fn reschedule(fields: &Fields) -> Result<Reschedule, FieldError> {
+pub(crate) fn reschedule(fields: &ObjectFields) -> Result<Reschedule, FieldError> {
     let shift = match (fields.optional("from", day)?, fields.optional("to", day)?) {
         (Some(from), Some(to)) => Some((business_date(from), business_date(to))),
         (None, None) => None,
@@ -141,12 +153,12 @@ pub(crate) fn reschedule(fields: &Fields) -> Result<Reschedule, FieldError> {
 }
 
 /// Parses how an advance repayment is allocated.
-pub fn in_advance(json: &Json, path: &Path) -> Result<InAdvance, FieldError> {
+pub fn parse_advance_allocation(json: &Json, path: &FieldPath) -> Result<InAdvance, FieldError> {
     InAdvance::from_name(text(json, path)?)
         .ok_or_else(|| path.error("must be one of next_instalments, last_instalments, spread"))
 }
 
-fn charge_kind(json: &Json, path: &Path) -> Result<ChargeKind, FieldError> {
+fn charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldError> {
     match text(json, path)? {
         "fee" => Ok(ChargeKind::Fee),
         "penalty" => Ok(ChargeKind::Penalty),
@@ -154,9 +166,9 @@ fn charge_kind(json: &Json, path: &Path) -> Result<ChargeKind, FieldError> {
     }
 }
 
-fn debt_kind(json: &Json, path: &Path) -> Result<DebtKind, FieldError> {
+fn debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
     let name = text(json, path)?;
-    let kind = DebtKind::ALL.into_iter().find(|kind| kind.name() == name);
+    let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == name);
     kind.ok_or_else(|| path.error("must be interest or principal"))
 }
 
@@ -252,7 +264,7 @@ mod tests {
 
     fn read(op: &str, text: &str) -> Result<Vec<LoanEvent>, String> {
         let json = parse(text).unwrap();
-        loan_events(op, &json, object(&json, &Path::Root).unwrap()).map_err(|error| error.field)
+        loan_events(op, &json, object(&json, &FieldPath::Root).unwrap()).map_err(|error| error.field)
     }
 
     #[test]

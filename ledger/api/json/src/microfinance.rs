@@ -4,8 +4,8 @@
 mod operations;
 mod views;
 
-pub(crate) use operations::{microfinance, write_microfinance};
+pub(crate) use operations::{parse_microfinance_action, write_microfinance};
 pub use views::{
-    AccountSecurityResponse, CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
-    TakingsLoanResponse, ValuationResponse,
+    AccountSecurityResponse, CollateralResponse, CollateralValuationResponse, GuaranteeResponse,
+    LoanSecurityResponse, PledgeResponse, TakingsLoanResponse,
 };

@@ -1,7 +1,7 @@
 //! A recursive descent parser from text to [`Json`]. It stops at the first syntax error and reports its
 //! column.
 
-use super::{DEPTH_MAX, Json};
+use super::{JSON_DEPTH_MAX, Json};
 use std::borrow::Cow;
 
 /// A JSON syntax error.
@@ -99,7 +99,7 @@ impl<'a> TextCursor<'a> {
     }
 
     fn value(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
-        if depth > DEPTH_MAX {
+        if depth > JSON_DEPTH_MAX {
             return Err(self.syntax_error("nested too deeply"));
         }
         if self.values_left == 0 {
@@ -413,8 +413,8 @@ mod tests {
     #[test]
     fn nesting_is_bounded() {
         let nested = |levels: usize| "[".repeat(levels) + &"]".repeat(levels);
-        assert!(parse(&nested(DEPTH_MAX + 1)).is_ok());
-        assert_eq!(parse(&nested(DEPTH_MAX + 2)).unwrap_err().message, "nested too deeply");
+        assert!(parse(&nested(JSON_DEPTH_MAX + 1)).is_ok());
+        assert_eq!(parse(&nested(JSON_DEPTH_MAX + 2)).unwrap_err().message, "nested too deeply");
         assert!(parse(&"[".repeat(1_000_000)).is_err());
     }
 

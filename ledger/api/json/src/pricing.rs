@@ -1,31 +1,31 @@
 //! A product's pricing rules in JSON: `floating`, `repricing` and `amortise_disbursement_fee`.
 
-use crate::terms::{Fields, day, percent};
-use crate::{FieldError, Json, Path, boolean};
-use fen_book::loan::pricing::{Floating, Pricing, Repricing};
+use crate::terms::{ObjectFields, day, percent};
+use crate::{FieldError, FieldPath, Json, boolean};
+use fen_book::loan::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use fen_terms::Rate;
 use serde_json::{Value, json};
 
 /// Parses the pricing rules among a product's fields.
-pub(crate) fn pricing(fields: &Fields) -> Result<Pricing, FieldError> {
-    Ok(Pricing {
+pub(crate) fn pricing(fields: &ObjectFields) -> Result<ProductPricingRules, FieldError> {
+    Ok(ProductPricingRules {
         floating: fields.optional("floating", parse_floating_rate)?,
         repricing: fields.optional("repricing", repricing)?,
         amortises_fee: fields.optional("amortise_disbursement_fee", boolean)?.unwrap_or_default(),
     })
 }
 
-fn parse_floating_rate(json: &Json, path: &Path) -> Result<Floating, FieldError> {
-    let fields = Fields::of(json, path, &["reference", "from", "margin"])?;
-    Ok(Floating {
+fn parse_floating_rate(json: &Json, path: &FieldPath) -> Result<FloatingRate, FieldError> {
+    let fields = ObjectFields::of(json, path, &["reference", "from", "margin"])?;
+    Ok(FloatingRate {
         reference: fields.required("reference", percent)?,
         from: fields.required("from", day)?,
         margin: fields.optional("margin", percent)?,
     })
 }
 
-fn repricing(json: &Json, path: &Path) -> Result<Repricing, FieldError> {
-    let fields = Fields::of(json, path, &["annual_rate", "daily_rate", "from"])?;
+fn repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldError> {
+    let fields = ObjectFields::of(json, path, &["annual_rate", "daily_rate", "from"])?;
     let rate = match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Rate::annual(annual),
         (None, Some(daily)) => Rate::daily(daily),
@@ -36,8 +36,8 @@ fn repricing(json: &Json, path: &Path) -> Result<Repricing, FieldError> {
 }
 
 /// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.
-pub(crate) fn pricing_rules(pricing: &Pricing) -> [(&'static str, Option<Value>); 3] {
-    let floating = pricing.floating.map(|Floating { reference, from, margin }| {
+pub(crate) fn pricing_rules(pricing: &ProductPricingRules) -> [(&'static str, Option<Value>); 3] {
+    let floating = pricing.floating.map(|FloatingRate { reference, from, margin }| {
         let mut value = json!({"reference": reference.to_string(), "from": from.to_string()});
         if let Some(margin) = margin {
             value["margin"] = json!(margin.to_string());

@@ -4,7 +4,7 @@
 //! checks this for all examples.
 
 use crate::product_values::read_product;
-use crate::products::rate_per;
+use crate::products::rate_period_name;
 use crate::reply::JsonResponse;
 use fen_book::loan::allocation::Allocation;
 use fen_book::loan::classes::{Class, Classes, Watch};
@@ -41,7 +41,7 @@ pub enum TermSource {
 
 /// A term of a product.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Term {
+pub struct ProductTerm {
     /// Its name in `put_product`.
     pub name: &'static str,
     /// The value, in the format that `put_product` accepts.
@@ -89,7 +89,7 @@ pub fn put_product_fields(product: &Product) -> Map<String, Value> {
 }
 
 /// Returns all terms of a product, except those that are unspecified and have no default.
-pub fn terms(product: &Product) -> Vec<Term> {
+pub fn terms(product: &Product) -> Vec<ProductTerm> {
     let default_product = Product {
         id: product.id,
         ledger: product.ledger,
@@ -97,16 +97,17 @@ pub fn terms(product: &Product) -> Vec<Term> {
         penalty_multiple: crate::products::DEFAULT_PENALTY_MULTIPLE,
         ..Product::default()
     };
-    let defaults = rules(&default_product);
-    let rule_terms = rules(product).into_iter().zip(defaults).filter_map(|((name, value), (_, default))| {
-        let source = if value == default { TermSource::Default } else { TermSource::Product };
-        value.map(|value| Term { name, value: Some(value), source })
-    });
+    let defaults = product_rule_fields(&default_product);
+    let rule_terms =
+        product_rule_fields(product).into_iter().zip(defaults).filter_map(|((name, value), (_, default))| {
+            let source = if value == default { TermSource::Default } else { TermSource::Product };
+            value.map(|value| ProductTerm { name, value: Some(value), source })
+        });
     schedule_terms(&product.terms).into_iter().chain(rule_terms).collect()
 }
 
 /// Returns the schedule terms, which a product either specifies or leaves to each loan.
-fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
+fn schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
     let rate = terms.rate.map(|rate| (rate.basis.name(), json!(rate.percent.to_string())));
     let (rate_name, rate) = rate.map_or((RateBasis::Annual.name(), None), |(name, rate)| (name, Some(rate)));
     let text = |name: Option<&str>| name.map(Value::from);
@@ -142,16 +143,16 @@ fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
         _ => false,
     };
     let terms = specified.into_iter().filter_map(|(name, value, default)| match (value, default) {
-        (Some(value), _) => Some(Term { name, value: Some(value), source: TermSource::Product }),
+        (Some(value), _) => Some(ProductTerm { name, value: Some(value), source: TermSource::Product }),
         (None, None) if !is_required(name) => None,
-        (None, default) => Some(Term { name, value: default, source: TermSource::Loan }),
+        (None, default) => Some(ProductTerm { name, value: default, source: TermSource::Loan }),
     });
     terms.collect()
 }
 
 /// Returns the rules other than the schedule terms, in the order in which `put_product` lists them. An unset
 /// rule is `None`.
-fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
+fn product_rule_fields(product: &Product) -> Vec<(&'static str, Option<Value>)> {
     let count = |count: Option<u16>| count.map(Value::from);
     let mut rules = vec![
         ("amount_min", product.amount.min.map(minor_units_json)),
@@ -160,7 +161,7 @@ fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
         ("periods_max", count(product.periods.max)),
         ("rate_min", product.rate.min.map(percent)),
         ("rate_max", product.rate.max.map(percent)),
-        ("rate_per", product.rate_per.map(|basis| json!(rate_per(basis)))),
+        ("rate_per", product.rate_per.map(|basis| json!(rate_period_name(basis)))),
         ("allocation", Some(allocation(&product.allocation))),
         ("in_advance", Some(json!(product.in_advance.name()))),
         ("prepayment", Some(json!(product.prepayment.name()))),

@@ -2,7 +2,7 @@
 
 use crate::agreements::deposit_products;
 use crate::products::products;
-use crate::{FieldError, Json, Path};
+use crate::{FieldError, FieldPath, Json};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::Product;
 use serde_json::Value;
@@ -25,7 +25,7 @@ fn read_single_product<T>(
     let mut numbers = Vec::new();
     collect_numbers(value, &mut numbers);
     let product = read(&to_borrowed_json(value, &mut numbers.iter()))?.pop();
-    product.ok_or_else(|| Path::Root.error("must be an object"))
+    product.ok_or_else(|| FieldPath::Root.error("must be an object"))
 }
 
 /// Appends the digits of every number, in the order in which [`to_borrowed_json`] visits them.

@@ -1,10 +1,12 @@
 //! Parses `put_product` from JSON: the terms and rules shared by a product's loans.
 
-use super::loans::in_advance;
+use super::loans::parse_advance_allocation;
 use crate::fields::parse_each;
 use crate::line::{Field, events};
-use crate::terms::{Fields, PRODUCT_TERM_FIELDS, choices, day, days, minor_money, percent, specified_terms};
-use crate::{FieldError, Json, Path, boolean, id, integer, text};
+use crate::terms::{
+    ObjectFields, PRODUCT_TERM_FIELDS, choices, day, days, parse_minor_units, percent, specified_terms,
+};
+use crate::{FieldError, FieldPath, Json, boolean, id, integer, text};
 use fen_book::LedgerCode;
 use fen_book::loan::allocation::{Allocation, Direction, TARGETS, Target};
 use fen_book::loan::classes::{Class, Classes, Watch};
@@ -66,9 +68,9 @@ pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldErro
     events(json, fields, usize::MAX, product)
 }
 
-fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
+fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
     let known: Vec<&str> = RULE_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
-    let fields = Fields::of(json, path, &known)?;
+    let fields = ObjectFields::of(json, path, &known)?;
     let ledger = fields.optional("ledger", integer)?.unwrap_or_default();
     let currency = Currency::from_number(ledger);
     let band = |min: &str, max: &str| {
@@ -86,7 +88,7 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         rate: Band { min: fields.optional("rate_min", percent)?, max: fields.optional("rate_max", percent)? },
         rate_per: fields.optional("rate_per", read_rate_per)?,
         allocation: fields.optional("allocation", allocation)?.unwrap_or_default(),
-        in_advance: fields.optional("in_advance", in_advance)?.unwrap_or_default(),
+        in_advance: fields.optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
         prepayment: fields.optional("prepayment", prepayment)?.unwrap_or_default(),
         interest_on: fields.optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
         settlement_day: settlement_day(&fields)?,
@@ -105,8 +107,9 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         draws_max: fields.optional("draws_max", integer)?,
         line: fields.optional("line", line_kind)?.unwrap_or_default(),
         write_off_days: fields.optional("write_off_after_days", integer)?,
-        subsidy: fields.optional("subsidy", |json, path| subsidy(json, path, currency))?,
-        compensation: fields.optional("compensation", |json, path| compensation(json, path, currency))?,
+        subsidy: fields.optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
+        compensation: fields
+            .optional("compensation", |json, path| parse_loss_compensation(json, path, currency))?,
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
         watch: fields.optional("watch", parse_watch_period)?.filter(|watch| *watch != Watch::default()),
@@ -115,15 +118,15 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
 }
 
 /// Parses the classification that applies to a re-amortised loan.
-fn parse_watch_period(json: &Json, path: &Path) -> Result<Watch, FieldError> {
-    let fields = Fields::of(json, path, &["months", "class", "stage"])?;
+fn parse_watch_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError> {
+    let fields = ObjectFields::of(json, path, &["months", "class", "stage"])?;
     let defaults = Watch::default();
-    let class = |json: &Json, path: &Path| {
+    let class = |json: &Json, path: &FieldPath| {
         let name = text(json, path)?;
         let class = Class::ALL.into_iter().find(|class| class.name() == name);
         class.ok_or_else(|| path.error(format!("must be one of {}", Class::ALL.map(Class::name).join(", "))))
     };
-    let stage = |json: &Json, path: &Path| {
+    let stage = |json: &Json, path: &FieldPath| {
         let stage: u16 = integer(json, path)?;
         let stage = u8::try_from(stage).ok().filter(|stage| (1..=3).contains(stage));
         stage.ok_or_else(|| path.error("must be 1, 2 or 3"))
@@ -136,7 +139,7 @@ fn parse_watch_period(json: &Json, path: &Path) -> Result<Watch, FieldError> {
 }
 
 /// Parses the day up to which interest accrues on a loan that is settled early.
-fn settlement_day(fields: &Fields) -> Result<SettlementDay, FieldError> {
+fn settlement_day(fields: &ObjectFields) -> Result<SettlementDay, FieldError> {
     let accrues_interest = fields.optional("settlement_day_bears_interest", boolean)?.unwrap_or_default();
     let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
     let accrues_until =
@@ -149,7 +152,7 @@ fn settlement_day(fields: &Fields) -> Result<SettlementDay, FieldError> {
 }
 
 /// Returns the period of a rate, as named in products and loans.
-pub const fn rate_per(basis: RateBasis) -> &'static str {
+pub const fn rate_period_name(basis: RateBasis) -> &'static str {
     match basis {
         RateBasis::Annual => "year",
         RateBasis::Daily => "day",
@@ -157,42 +160,43 @@ pub const fn rate_per(basis: RateBasis) -> &'static str {
 }
 
 /// Parses the period that `rate_min` and `rate_max` refer to.
-fn read_rate_per(json: &Json, path: &Path) -> Result<RateBasis, FieldError> {
+fn read_rate_per(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError> {
     let name = text(json, path)?;
-    let known = RateBasis::ALL.iter().copied().find(|basis| rate_per(*basis) == name);
+    let known = RateBasis::ALL.iter().copied().find(|basis| rate_period_name(*basis) == name);
     known.ok_or_else(|| path.error("must be year or day"))
 }
 
-fn down_payment_from(json: &Json, path: &Path) -> Result<DownPaymentFrom, FieldError> {
+fn down_payment_from(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
     DownPaymentFrom::from_name(text(json, path)?).ok_or_else(|| path.error("must be repayment or draw"))
 }
 
 /// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
-fn fees(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Fees, FieldError> {
-    let fields = Fields::of(json, path, &["disbursement", "instalment", "late"])?;
-    let simple_fee =
-        |json: &Json, path: &Path| fee_rule(&Fields::of(json, path, &["amount", "percent"])?, currency);
+fn fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Fees, FieldError> {
+    let fields = ObjectFields::of(json, path, &["disbursement", "instalment", "late"])?;
+    let simple_fee = |json: &Json, path: &FieldPath| {
+        fee_rule(&ObjectFields::of(json, path, &["amount", "percent"])?, currency)
+    };
     Ok(Fees {
         disbursement: fields.optional("disbursement", simple_fee)?,
         instalment: fields.optional("instalment", simple_fee)?,
         late: fields.optional("late", |json, path| {
-            let fields = Fields::of(json, path, &["amount", "percent", "after_days"])?;
+            let fields = ObjectFields::of(json, path, &["amount", "percent", "after_days"])?;
             let after_days = fields.optional("after_days", integer)?.unwrap_or(1);
             Ok(LateFee { rule: fee_rule(&fields, currency)?, after_days })
         })?,
     })
 }
 
-fn fee_rule(fields: &Fields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
+fn fee_rule(fields: &ObjectFields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
     Ok(FeeRule {
         amount: amount(fields, "amount", currency)?.unwrap_or_default(),
         percent: fields.optional("percent", percent)?.unwrap_or(Percent::ZERO),
     })
 }
 
-fn holidays(json: &Json, path: &Path) -> Result<Holidays, FieldError> {
-    let fields = Fields::of(json, path, &["roll", "weekend", "days", "working_days"])?;
-    let weekday = |json: &Json, path: &Path| {
+fn holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
+    let fields = ObjectFields::of(json, path, &["roll", "weekend", "days", "working_days"])?;
+    let weekday = |json: &Json, path: &FieldPath| {
         let name = text(json, path)?;
         let known = WEEKDAYS.iter().find(|(_, known)| *known == name);
         known.map(|(day, _)| *day).ok_or_else(|| path.error("must be a day of the week, such as sunday"))
@@ -207,14 +211,18 @@ fn holidays(json: &Json, path: &Path) -> Result<Holidays, FieldError> {
     })
 }
 
-fn line_kind(json: &Json, path: &Path) -> Result<LineKind, FieldError> {
+fn line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
     LineKind::from_name(text(json, path)?).ok_or_else(|| path.error("must be revolving or closed_end"))
 }
 
 /// Parses an interest subsidy: the paying party, percentage points per year, the maximum share of the
 /// interest, and the cap per borrower.
-fn subsidy(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Subsidy, FieldError> {
-    let fields = Fields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
+fn parse_interest_subsidy(
+    json: &Json,
+    path: &FieldPath,
+    currency: Option<Currency>,
+) -> Result<Subsidy, FieldError> {
+    let fields = ObjectFields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
     Ok(Subsidy {
         party: fields.required("party", id)?,
         points: fields.required("points", percent)?,
@@ -224,8 +232,12 @@ fn subsidy(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Subsi
 }
 
 /// Parses loss compensation: the paying party, its share of the loss, and the cap per loan.
-fn compensation(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Compensation, FieldError> {
-    let fields = Fields::of(json, path, &["party", "share", "per_loan"])?;
+fn parse_loss_compensation(
+    json: &Json,
+    path: &FieldPath,
+    currency: Option<Currency>,
+) -> Result<Compensation, FieldError> {
+    let fields = ObjectFields::of(json, path, &["party", "share", "per_loan"])?;
     Ok(Compensation {
         party: fields.required("party", id)?,
         share: fields.required("share", percent)?,
@@ -234,16 +246,20 @@ fn compensation(json: &Json, path: &Path, currency: Option<Currency>) -> Result<
 }
 
 /// Parses an optional amount, up to the maximum for loans. It is in minor units unless it has a decimal point.
-fn amount(fields: &Fields, name: &str, currency: Option<Currency>) -> Result<Option<Money>, FieldError> {
+fn amount(
+    fields: &ObjectFields,
+    name: &str,
+    currency: Option<Currency>,
+) -> Result<Option<Money>, FieldError> {
     fields.optional(name, |json, path| {
-        let amount = minor_money(json, path, currency)?.get();
+        let amount = parse_minor_units(json, path, currency)?.get();
         let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
         bounded.map(Money::new).ok_or_else(|| path.error(format!("exceeds the maximum of {MONEY_MAX}")))
     })
 }
 
-fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
-    let fields = Fields::of(json, path, &["order", "direction"])?;
+fn allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldError> {
+    let fields = ObjectFields::of(json, path, &["order", "direction"])?;
     let direction = fields.optional("direction", parse_allocation_direction)?.unwrap_or_default();
     let Some(order) = fields.optional("order", parse_allocation_targets)? else {
         let mut allocation = Allocation::default();
@@ -255,7 +271,7 @@ fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
     })
 }
 
-fn parse_allocation_targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
+fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<Target>, FieldError> {
     parse_each(json, path, |json, path| {
         Target::from_name(text(json, path)?).ok_or_else(|| {
             path.error(
@@ -266,7 +282,7 @@ fn parse_allocation_targets(json: &Json, path: &Path) -> Result<Vec<Target>, Fie
     })
 }
 
-fn parse_allocation_direction(json: &Json, path: &Path) -> Result<Direction, FieldError> {
+fn parse_allocation_direction(json: &Json, path: &FieldPath) -> Result<Direction, FieldError> {
     Direction::from_name(text(json, path)?).ok_or_else(|| path.error("must be horizontal or vertical"))
 }
 
@@ -275,18 +291,18 @@ choices! {
     roll(Roll);
 }
 
-fn parse_interest_basis(json: &Json, path: &Path) -> Result<InterestOn, FieldError> {
+fn parse_interest_basis(json: &Json, path: &FieldPath) -> Result<InterestOn, FieldError> {
     InterestOn::from_name(text(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
 }
 
 /// Parses the classification rules. Omitted values keep the regulatory defaults.
-fn parse_classification_rules(fields: &Fields) -> Result<Classes, FieldError> {
+fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldError> {
     // IFRS 9 presumes a significant increase in credit risk when a loan is more than 30 days past due.
     let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
     let thresholds = ["special_mention", "substandard", "doubtful", "loss"];
     fields.optional("classification", |json, path| {
         let known: Vec<&str> = thresholds.into_iter().chain(["non_accrual"]).collect();
-        let fields = Fields::of(json, path, &known)?;
+        let fields = ObjectFields::of(json, path, &known)?;
         for (days, name) in classes.more_days_than.iter_mut().zip(thresholds) {
             *days = fields.optional(name, integer)?.unwrap_or(*days);
         }
@@ -295,7 +311,7 @@ fn parse_classification_rules(fields: &Fields) -> Result<Classes, FieldError> {
         Ok(())
     })?;
     fields.optional("stages", |json, path| {
-        let fields = Fields::of(json, path, &["stage_2", "stage_3"])?;
+        let fields = ObjectFields::of(json, path, &["stage_2", "stage_3"])?;
         let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.optional(name, integer));
         let stage_3_days = stage_3?.unwrap_or(classes.stage_days[1]);
         // If only stage 3 is specified, for example from day 31, stage 2 must start earlier.
@@ -305,7 +321,7 @@ fn parse_classification_rules(fields: &Fields) -> Result<Classes, FieldError> {
     })?;
     fields.optional("provisioning", |json, path| {
         let names = ["normal", "special_mention", "substandard", "doubtful", "loss"];
-        let fields = Fields::of(json, path, &names)?;
+        let fields = ObjectFields::of(json, path, &names)?;
         for (rate, name) in classes.provision.iter_mut().zip(names) {
             *rate = fields.optional(name, percent)?.unwrap_or(*rate);
         }
@@ -314,9 +330,12 @@ fn parse_classification_rules(fields: &Fields) -> Result<Classes, FieldError> {
     Ok(classes)
 }
 
-fn limits(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Limits, FieldError> {
-    let fields =
-        Fields::of(json, path, &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"])?;
+fn limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Limits, FieldError> {
+    let fields = ObjectFields::of(
+        json,
+        path,
+        &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"],
+    )?;
     Ok(Limits {
         borrowers: fields.optional("borrowers", integer)?,
         exposure: amount(&fields, "exposure", currency)?,
@@ -328,9 +347,9 @@ fn limits(json: &Json, path: &Path, currency: Option<Currency>) -> Result<Limits
     })
 }
 
-fn funders(json: &Json, path: &Path) -> Result<Vec<Funder>, FieldError> {
+fn funders(json: &Json, path: &FieldPath) -> Result<Vec<Funder>, FieldError> {
     parse_each(json, path, |json, path| {
-        let fields = Fields::of(json, path, &["id", "share"])?;
+        let fields = ObjectFields::of(json, path, &["id", "share"])?;
         Ok(Funder { id: fields.required("id", id)?, share: fields.required("share", percent)? })
     })
 }
@@ -341,7 +360,7 @@ mod tests {
     use crate::parse;
 
     fn read(text: &str) -> Result<Product, String> {
-        product(&parse(text).unwrap(), &Path::Root).map_err(|error| error.field)
+        product(&parse(text).unwrap(), &FieldPath::Root).map_err(|error| error.field)
     }
 
     #[test]

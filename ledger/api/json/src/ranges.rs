@@ -38,7 +38,7 @@ fn range<T: PartialOrd + Copy>(
 ///
 /// # Errors
 /// Returns an error if a bound is not a valid id or the bounds are reversed.
-pub fn ids(text: &str) -> Result<Bounds<u128>, String> {
+pub fn parse_id_range(text: &str) -> Result<Bounds<u128>, String> {
     range(text, 0, u128::MAX, parse_id)
 }
 
@@ -46,7 +46,7 @@ pub fn ids(text: &str) -> Result<Bounds<u128>, String> {
 ///
 /// # Errors
 /// Returns an error if a bound is not a valid integer or the bounds are reversed.
-pub fn integers<T>(text: &str) -> Result<Bounds<T>, String>
+pub fn parse_integer_range<T>(text: &str) -> Result<Bounds<T>, String>
 where
     T: std::str::FromStr + UpperBounded + Default + PartialOrd + Copy,
 {
@@ -59,7 +59,7 @@ where
 ///
 /// # Errors
 /// Returns an error, listing the valid names, if a name is unknown.
-pub fn flags<'a, T: Copy>(
+pub fn parse_flag_names<'a, T: Copy>(
     names: impl IntoIterator<Item = &'a str>,
     known: &[(&'static str, T)],
     empty: T,
@@ -80,12 +80,12 @@ mod tests {
 
     #[test]
     fn ranges_are_inclusive() {
-        assert_eq!(integers::<u16>("7").unwrap().ends(), Some((7, 7)));
-        assert_eq!(integers::<u16>("7..").unwrap().ends(), Some((7, u16::MAX)));
-        assert_eq!(integers::<u16>("..7").unwrap().ends(), Some((0, 7)));
-        assert_eq!(ids("0x10..").unwrap().ends(), Some((16, u128::MAX)));
+        assert_eq!(parse_integer_range::<u16>("7").unwrap().ends(), Some((7, 7)));
+        assert_eq!(parse_integer_range::<u16>("7..").unwrap().ends(), Some((7, u16::MAX)));
+        assert_eq!(parse_integer_range::<u16>("..7").unwrap().ends(), Some((0, 7)));
+        assert_eq!(parse_id_range("0x10..").unwrap().ends(), Some((16, u128::MAX)));
         for text in ["9..7", "x", "70000", "-1"] {
-            assert!(integers::<u16>(text).is_err(), "{text}");
+            assert!(parse_integer_range::<u16>(text).is_err(), "{text}");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! JSON encoding of receivables: their commands and their current state.
 
-use crate::responses::{Minor, responses};
-use crate::terms::{Fields, day, percent};
-use crate::{FieldError, Json, Path, boolean, id, money};
+use crate::responses::{MinorUnits, responses};
+use crate::terms::{ObjectFields, day, percent};
+use crate::{FieldError, FieldPath, Json, boolean, id, parse_minor_units};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::operations::WriteOperation;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
@@ -12,9 +12,12 @@ use fen_terms::Percent;
 use std::fmt::Write as _;
 
 /// Parses one command.
-pub(crate) fn receivable(op: WriteOperation, fields: &Fields) -> Result<AgreementOrder, FieldError> {
+pub(crate) fn parse_receivable_command(
+    op: WriteOperation,
+    fields: &ObjectFields,
+) -> Result<AgreementOrder, FieldError> {
     let account = |name: &str| fields.required(name, id).map(AccountId::new);
-    let amount = |name: &str| fields.required(name, money).map(Amount::new);
+    let amount = |name: &str| fields.required(name, parse_minor_units).map(Amount::new);
     let command_id = fields.required("id", id)?;
     let (debtor, receivable_id, action) = if op == WriteOperation::ConfirmReceivable {
         let action = ReceivableAction::Confirm {
@@ -55,7 +58,7 @@ pub(crate) fn receivable(op: WriteOperation, fields: &Fields) -> Result<Agreemen
 }
 
 /// Parses a penalty rate in percent per year and returns it in millionths.
-fn penalty_rate(json: &Json, path: &Path) -> Result<u32, FieldError> {
+fn penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> {
     let rate = percent(json, path)?;
     let millionths = u128::from(rate.numerator()) * 10_000;
     let quotient = millionths.checked_div(u128::from(rate.denominator()));
@@ -72,7 +75,7 @@ fn annual_penalty_rate(late: LateTerms) -> Option<Percent> {
 
 /// Formats the late-payment terms as JSON fields to append after other fields. Empty if no such terms were
 /// agreed.
-fn late_fields(late: LateTerms) -> String {
+fn format_late_payment_fields(late: LateTerms) -> String {
     let mut fields = String::new();
     if let Some(rate) = annual_penalty_rate(late) {
         write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("writing to a string cannot fail");
@@ -96,7 +99,7 @@ pub(crate) fn write_receivable(
         ReceivableAction::Confirm { supplier, amount, due_on, late, .. } => format!(
             "\"op\":\"{op}\",\"id\":\"{id}\",\"debtor_account_id\":\"{debtor}\",\
              \"supplier_account_id\":\"{supplier}\",\"amount\":\"{amount}\",\"due_on\":\"{due_on}\"{}",
-            late_fields(*late)
+            format_late_payment_fields(*late)
         ),
         ReceivableAction::Pass(assignment) => {
             format!("\"op\":\"{op}\",{}", assignment_fields(id, debtor, assignment))
@@ -121,9 +124,9 @@ fn assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) 
 
 responses! {
     /// One holder's share of a receivable.
-    struct HoldingResponse of |holding: &Holding| {
+    struct ReceivableHoldingResponse of |holding: &Holding| {
         account_id: String as id,
-        amount: Minor<u128>,
+        amount: MinorUnits<u128>,
         /// The accounts that are liable if the debtor does not pay, in order of recourse.
         recourse_to: Vec<String> as id,
         under_way: bool = holding.is_under_way,
@@ -135,8 +138,8 @@ responses! {
         how: String as AssignmentKind,
         from_account_id: String as id = assignment.from.to_string(),
         to_account_id: String as id = assignment.to.to_string(),
-        amount: Minor<u128>,
-        price: Minor<u128>,
+        amount: MinorUnits<u128>,
+        price: MinorUnits<u128>,
         on: String as date,
         recourse: bool = assignment.with_recourse,
         /// `done`, `under_way` or `failed`.
@@ -148,8 +151,8 @@ responses! {
         id: String as id,
         debtor_account_id: String as id = receivable.debtor.to_string(),
         ledger: u32,
-        amount: Minor<u128>,
-        outstanding: Minor<u128>,
+        amount: MinorUnits<u128>,
+        outstanding: MinorUnits<u128>,
         confirmed_on: String as date,
         due_on: String as date,
         /// The rate charged on overdue amounts, in percent per year.
@@ -159,7 +162,7 @@ responses! {
             = (receivable.late.product_id != 0).then(|| receivable.late.product_id.to_string()),
         days_past_due: u32,
         class: String as LoanClass = receivable.class.name().to_owned(),
-        holdings: Vec<HoldingResponse>,
+        holdings: Vec<ReceivableHoldingResponse>,
         handovers: Vec<AssignmentResponse>,
     }
 }

@@ -2,7 +2,7 @@
 //! pending chains.
 
 use crate::fields::read_fields;
-use crate::{FieldError, Json, Path, integer, list, money, required, text};
+use crate::{FieldError, FieldPath, Json, integer, list, parse_minor_units, required, text};
 use fen_book::{
     Account, AccountFlags, AccountOpening, Amount, ChainEnd, LimitChange, Transfer, TransferFlags,
 };
@@ -28,7 +28,7 @@ impl AccountEvent {
 }
 
 /// Parses an event of `create_accounts`.
-pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, FieldError> {
+pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<AccountEvent, FieldError> {
     let (mut opening, mut is_plain) = (AccountOpening::default(), true);
     read_fields!(json, path, {
         "id" => opening.account.id,
@@ -59,7 +59,7 @@ pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, FieldError> {
 
 fn opening_balance(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     mut opening: AccountOpening,
 ) -> Result<AccountOpening, FieldError> {
     let (mut side, mut amount) = (None, Amount::ZERO);
@@ -78,13 +78,13 @@ fn opening_balance(
 }
 
 /// Parses an event of `create_transfers`.
-pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, FieldError> {
+pub fn transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
     let mut transfer = Transfer::default();
     read_fields!(json, path, {
         "id" => transfer.id,
         "debit_account_id" => transfer.debit_account_id,
         "credit_account_id" => transfer.credit_account_id,
-        "amount" => transfer.amount by |json, at| Amount::new(money(json, at)?),
+        "amount" => transfer.amount by |json, at| Amount::new(parse_minor_units(json, at)?),
         "pending_id" => transfer.pending_id,
         "user_data_128" => transfer.user_data_128,
         "user_data_64" => transfer.user_data_64,
@@ -101,14 +101,14 @@ pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, FieldError> {
 }
 
 /// Parses an event of `set_limits`.
-pub fn limit_change(json: &Json, path: &Path) -> Result<LimitChange, FieldError> {
+pub fn limit_change(json: &Json, path: &FieldPath) -> Result<LimitChange, FieldError> {
     let mut change = LimitChange::default();
     read_fields!(json, path, { "account_id" => change.account_id, "limit" => change.limit, });
     Ok(change)
 }
 
 /// Parses an event of `post_pending_chains` or `void_pending_chains`.
-pub fn chain_end(json: &Json, path: &Path, flags: TransferFlags) -> Result<ChainEnd, FieldError> {
+pub fn chain_end(json: &Json, path: &FieldPath, flags: TransferFlags) -> Result<ChainEnd, FieldError> {
     let mut end = ChainEnd { flags, ..ChainEnd::default() };
     read_fields!(json, path, { "id" => end.id, "pending_id" => end.pending_id, });
     Ok(end)
@@ -117,7 +117,7 @@ pub fn chain_end(json: &Json, path: &Path, flags: TransferFlags) -> Result<Chain
 /// Parses a list of flag names into a bit set. Duplicate names are allowed.
 fn flags<F: Copy>(
     json: &Json,
-    path: &Path,
+    path: &FieldPath,
     none: F,
     names: &[(&'static str, F)],
     with: impl Fn(F, F) -> F,

@@ -1,8 +1,8 @@
 //! Responses of `exec`, one per line. Ids, amounts, balances and `user_data_128` are strings, because most
 //! JSON parsers would round them. All other integers are numbers.
 
-use crate::responses::{Id, Minor, responses};
-use crate::{FieldError, write_text};
+use crate::responses::{Id, MinorUnits, responses};
+use crate::{FieldError, write_json_string};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
@@ -25,7 +25,7 @@ pub trait JsonResponse {
 }
 
 /// Formats the complete response to a command, without the trailing newline.
-pub fn reply<T: JsonResponse>(op: &str, results: &[T]) -> String {
+pub fn format_response<T: JsonResponse>(op: &str, results: &[T]) -> String {
     let mut out = String::with_capacity(64 + results.len() * 64);
     append!(out, "{{\"op\":\"{op}\",\"results\":[");
     for (index, result) in results.iter().enumerate() {
@@ -42,9 +42,9 @@ pub fn reply<T: JsonResponse>(op: &str, results: &[T]) -> String {
 pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option<(&str, u64)>) -> String {
     let mut out = String::new();
     append!(out, "{{\"error\":{{\"line\":{line},\"field\":");
-    write_text(&mut out, &error.field);
+    write_json_string(&mut out, &error.field);
     out.push_str(",\"reason\":");
-    write_text(&mut out, &error.reason);
+    write_json_string(&mut out, &error.reason);
     append!(out, ",\"code\":\"{code}\"");
     if let Some((name, value)) = code_field {
         append!(out, ",\"{name}\":{value}");
@@ -126,10 +126,10 @@ impl JsonResponse for ChainOutcome {
 responses! {
     /// The debit and credit balances of an account.
     struct BalancesResponse: Copy of |balances: &Balances| {
-        debits_pending: Minor<u128>,
-        debits_posted: Minor<u128>,
-        credits_pending: Minor<u128>,
-        credits_posted: Minor<u128>,
+        debits_pending: MinorUnits<u128>,
+        debits_posted: MinorUnits<u128>,
+        credits_pending: MinorUnits<u128>,
+        credits_posted: MinorUnits<u128>,
     }
 
     /// An account.
@@ -151,7 +151,7 @@ responses! {
         id: Id,
         debit_account_id: Id,
         credit_account_id: Id,
-        amount: Minor<u128>,
+        amount: MinorUnits<u128>,
         pending_id: Id,
         user_data_128: Id,
         user_data_64: u64,
@@ -166,18 +166,18 @@ responses! {
     }
 
     /// An open pending transfer.
-    struct PendingResponse of |pending: &OpenPending| {
+    struct PendingTransferResponse of |pending: &OpenPending| {
         id: Id,
-        amount: Minor<u128>,
+        amount: MinorUnits<u128>,
         /// Nanoseconds since the Unix epoch; 0 if it never expires
         expires_at: u64,
     }
 
     /// An account with its limit and its open pending transfers.
-    struct PositionResponse of |position: &Position| {
+    struct AccountPositionResponse of |position: &Position| {
         account: AccountResponse,
-        limit: Minor<u128>,
-        pendings: Vec<PendingResponse>,
+        limit: MinorUnits<u128>,
+        pendings: Vec<PendingTransferResponse>,
     }
 
     /// The balances after an entry.
@@ -206,7 +206,7 @@ macro_rules! impl_json_response {
 impl_json_response! {
     Account => AccountResponse,
     Transfer => TransferResponse,
-    Position => PositionResponse,
+    Position => AccountPositionResponse,
     BalanceLine => BalanceLineResponse,
 }
 
@@ -233,7 +233,7 @@ mod tests {
             ..Account::default()
         };
         assert_eq!(
-            reply("lookup_accounts", &[Some(account), None]),
+            format_response("lookup_accounts", &[Some(account), None]),
             "{\"op\":\"lookup_accounts\",\"results\":[{\"id\":\"340282366920938463463374607431768211454\",\
              \"debits_pending\":\"0\",\"debits_posted\":\"0\",\"credits_pending\":\"0\",\
              \"credits_posted\":\"340282366920938463463374607431768211455\",\"user_data_128\":\"0\",\

@@ -11,25 +11,26 @@ mod search;
 mod statement;
 
 pub use crate::report_request::{QueryParameter, ReportParameters};
-pub use portfolio::{PortfolioResponse, portfolio, portfolio_with_models};
+pub use portfolio::{PortfolioResponse, format_portfolio, portfolio_with_models};
 pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReport, report_query};
 pub use search::{
-    AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, transfer_page, turnover,
+    AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, format_turnover,
+    transfer_page,
 };
 pub use statement::{
-    LoanStatementResponse, StatementResponse, loan_postings, loan_postings_with_requesters, statement,
-    statement_with_requesters,
+    LoanStatementResponse, StatementResponse, format_loan_postings, format_statement_page,
+    loan_postings_with_requesters, statement_with_requesters,
 };
 
 use crate::reply::to_json;
-use crate::responses::{Date, Minor, responses};
+use crate::responses::{Date, MinorUnits, responses};
 use fen_book::BusinessDate;
 use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};
 use fen_terms::Day;
 
 /// Formats a business date.
-pub fn date(date: BusinessDate) -> String {
+pub fn format_business_date(date: BusinessDate) -> String {
     Day::from_number(date.get()).map_or_else(|| "none".to_owned(), |day| day.to_string())
 }
 
@@ -41,10 +42,10 @@ responses! {
         /// The role of the loan control accounts with this code
         role: Option<String>,
         accounts: u64,
-        debits: Minor<Total>,
-        credits: Minor<Total>,
-        debit_balances: Minor<Total>,
-        credit_balances: Minor<Total>,
+        debits: MinorUnits<Total>,
+        credits: MinorUnits<Total>,
+        debit_balances: MinorUnits<Total>,
+        credit_balances: MinorUnits<Total>,
     }
 
     /// The trial balance.
@@ -64,7 +65,7 @@ responses! {
 }
 
 /// Returns the total debits and credits of each ledger, in ascending ledger order like `lines`.
-pub fn sums(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> {
+pub fn totals_by_ledger(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> {
     let mut sums: Vec<(u32, Total, Total)> = Vec::new();
     for line in lines {
         if sums.last().is_none_or(|(ledger, _, _)| *ledger != line.ledger) {
@@ -79,14 +80,14 @@ pub fn sums(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> {
 }
 
 /// Formats the trial balance by ledger and code, and reports whether debits equal credits.
-pub fn trial_balance(lines: &[TrialBalanceLine]) -> String {
+pub fn format_trial_balance(lines: &[TrialBalanceLine]) -> String {
     trial_balance_as_of(lines, None)
 }
 
 /// Formats the trial balance with the business date that it applies to, either at the end of that day or
 /// during it.
 pub fn trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>) -> String {
-    let balanced = sums(lines).iter().all(|(_, debits, credits)| debits == credits);
+    let balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
     to_json(&TrialBalanceResponse {
         balanced,
         lines: lines.iter().map(TrialBalanceRow::from).collect(),
@@ -123,9 +124,9 @@ mod tests {
             ..TrialBalanceLine::default()
         };
         let lines = [line(156, 1, 7, 0), line(156, 2, 0, 7), line(840, 1, 0, 0)];
-        assert!(trial_balance(&lines).starts_with("{\"balanced\":true,\"lines\":[{\"ledger\":156"));
-        assert!(trial_balance(&lines[..1]).starts_with("{\"balanced\":false"));
-        assert_eq!(sums(&lines).len(), 2);
+        assert!(format_trial_balance(&lines).starts_with("{\"balanced\":true,\"lines\":[{\"ledger\":156"));
+        assert!(format_trial_balance(&lines[..1]).starts_with("{\"balanced\":false"));
+        assert_eq!(totals_by_ledger(&lines).len(), 2);
         let dated = trial_balance_as_of(&lines, Some(BusinessDate::new(20_454)));
         assert!(dated.ends_with(",\"as_of\":\"2026-01-01\"}"), "{dated}");
         let none = "{\"business_date\":null,\"last_closed\":null,\"last_closed_at\":null}";

@@ -17,21 +17,21 @@ use std::str::FromStr;
 
 /// An amount in minor units. Serialized as a decimal string, because most JSON parsers would round a number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
-pub struct Minor<T = i128>(pub T);
+pub struct MinorUnits<T = i128>(pub T);
 
-impl<T: Display> Display for Minor<T> {
+impl<T: Display> Display for MinorUnits<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(f)
     }
 }
 
-impl<T: Display> Serialize for Minor<T> {
+impl<T: Display> Serialize for MinorUnits<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(&self.0)
     }
 }
 
-impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for Minor<T> {
+impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for MinorUnits<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         String::deserialize(deserializer)?.parse().map(Self).map_err(de::Error::custom)
     }
@@ -49,7 +49,7 @@ impl Serialize for Id {
 
 impl<'de> Deserialize<'de> for Id {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Minor::deserialize(deserializer).map(|digits| Self(digits.0))
+        MinorUnits::deserialize(deserializer).map(|digits| Self(digits.0))
     }
 }
 
@@ -116,11 +116,11 @@ impl_to_response! {
     u128 as Id: |id| Id(*id);
     AccountId as Id: |id| Id(id.get());
     TransferId as Id: |id| Id(id.get());
-    i128 as Minor: |minor| Minor(*minor);
-    Money as Minor: |money| Minor(money.get());
-    u128 as Minor<u128>: |minor| Minor(*minor);
-    Amount as Minor<u128>: |amount| Minor(amount.get());
-    Total as Minor<Total>: |total| Minor(*total);
+    i128 as MinorUnits: |minor| MinorUnits(*minor);
+    Money as MinorUnits: |money| MinorUnits(money.get());
+    u128 as MinorUnits<u128>: |minor| MinorUnits(*minor);
+    Amount as MinorUnits<u128>: |amount| MinorUnits(amount.get());
+    Total as MinorUnits<Total>: |total| MinorUnits(*total);
 }
 
 impl<T: Display> ToResponse<String> for T {
@@ -168,9 +168,9 @@ impl_schema! {
     Value => {"type": "object"},
     Id => {"type": "string", "format": "id"},
     Date => {"type": "string", "format": "date"},
-    Minor<i128> => {"type": "string", "format": "minor-units", "pattern": "^-?[0-9]+$"},
-    Minor<u128> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
-    Minor<Total> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$", "x-fen-wide": true},
+    MinorUnits<i128> => {"type": "string", "format": "minor-units", "pattern": "^-?[0-9]+$"},
+    MinorUnits<u128> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$"},
+    MinorUnits<Total> => {"type": "string", "format": "minor-units", "pattern": "^[0-9]+$", "x-fen-wide": true},
 }
 
 impl<T: HasSchema> HasSchema for Option<T> {
@@ -192,7 +192,7 @@ impl<K, T: HasSchema> HasSchema for BTreeMap<K, T> {
 }
 
 /// Returns a reference to a named schema of the API description.
-pub fn reference(name: &str) -> Value {
+pub fn schema_reference(name: &str) -> Value {
     json!({"$ref": format!("#/components/schemas/{name}")})
 }
 
@@ -214,11 +214,11 @@ pub fn string_schema(kind: &str) -> Value {
         "id" => Id::schema(),
         "date" => Date::schema(),
         "decimal" => json!({"type": "string", "format": "decimal"}),
-        "money" => Minor::<u128>::schema(),
+        "money" => MinorUnits::<u128>::schema(),
         other => match other.strip_prefix("money_or_") {
             Some(keyword) => json!({"type": "string", "format": "minor-units",
                 "pattern": format!("^([0-9]+|{keyword})$"), "x-fen-keywords": [keyword]}),
-            None => reference(other),
+            None => schema_reference(other),
         },
     }
 }
@@ -255,7 +255,7 @@ pub type SchemaField = (&'static str, &'static str, Value, &'static str);
 
 /// Builds the schema of an object. Fields that may be omitted are not required, and the fields of a flattened
 /// field are inlined.
-pub fn object(fields: impl IntoIterator<Item = SchemaField>) -> Value {
+pub fn object_schema(fields: impl IntoIterator<Item = SchemaField>) -> Value {
     let (mut properties, mut required) = (Map::new(), Vec::new());
     for (name, description, mut schema, serde_attributes) in fields {
         if serde_attributes.contains("flatten") {
@@ -306,7 +306,7 @@ macro_rules! responses {
 
         impl $crate::responses::HasSchema for $name {
             fn schema() -> serde_json::Value {
-                let schema = $crate::responses::object([$((
+                let schema = $crate::responses::object_schema([$((
                     stringify!($field),
                     concat!($($words),*),
                     $crate::responses::with_string_kind(
@@ -348,7 +348,7 @@ mod tests {
     responses! {
         /// A struct to flatten into another.
         struct Inner of |money: &Money| {
-            amount: Minor = money.to_response(),
+            amount: MinorUnits = money.to_response(),
         }
 
         /// A struct converted from a type with the same fields.
@@ -361,7 +361,7 @@ mod tests {
         struct Outer {
             /// What it is.
             id: String,
-            most: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
+            most: Option<MinorUnits<u128>> [skip_serializing_if = "Option::is_none"],
             inner: Option<Inner> [flatten],
             codes: Vec<u16> [default],
         }
@@ -372,15 +372,15 @@ mod tests {
         let outcome = fen_book::Outcome { timestamp: Timestamp::new(7), status: true };
         assert_eq!(Converted::from(&outcome), Converted { timestamp: 7, status: "true!".to_owned() });
         let inner: Vec<Inner> = vec![Money::new(-3)].to_response();
-        assert_eq!(inner, [Inner { amount: Minor(-3) }]);
+        assert_eq!(inner, [Inner { amount: MinorUnits(-3) }]);
     }
 
     #[test]
     fn declaration_derives_serde_and_schema() {
         let full = Outer {
             id: "7".to_owned(),
-            most: Some(Minor(u128::MAX)),
-            inner: Some(Inner { amount: Minor(-3) }),
+            most: Some(MinorUnits(u128::MAX)),
+            inner: Some(Inner { amount: MinorUnits(-3) }),
             codes: vec![1],
         };
         let text = serde_json::to_string(&full).unwrap();

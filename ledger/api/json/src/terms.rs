@@ -5,7 +5,7 @@
 //! literal digits.
 
 use crate::fields::parse_each;
-use crate::{FieldError, Json, Path, integer, object, text, unknown_field};
+use crate::{FieldError, FieldPath, Json, integer, object, text, unknown_field};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{
     Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, Grace, InterestMethod, LaterDraws,
@@ -14,7 +14,7 @@ use fen_terms::{
 use std::borrow::Cow;
 
 /// All fields of loan terms.
-const FIELDS: [&str; 20] = [
+const LOAN_TERM_FIELDS: [&str; 20] = [
     "principal",
     "currency",
     "annual_rate",
@@ -38,8 +38,8 @@ const FIELDS: [&str; 20] = [
 ];
 
 /// Parses loan terms from an object. Also returns the currency of their amounts.
-pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
-    let fields = Fields::of(json, &Path::Root, &FIELDS)?;
+pub fn parse_loan_terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
+    let fields = ObjectFields::of(json, &FieldPath::Root, &LOAN_TERM_FIELDS)?;
     let currency = fields.required("currency", currency)?;
     let terms = Terms {
         principal: fields.required("principal", |json, at| money(json, at, currency))?,
@@ -89,7 +89,10 @@ pub const PRODUCT_TERM_FIELDS: [&str; 15] = [
 
 /// Parses the fields of [`PRODUCT_TERM_FIELDS`] that an object specifies. Money is in minor units here. An
 /// amount with a decimal point can only mean major units, and is parsed that way if the currency is known.
-pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<SpecifiedTerms, FieldError> {
+pub fn specified_terms(
+    fields: &ObjectFields,
+    currency: Option<Currency>,
+) -> Result<SpecifiedTerms, FieldError> {
     let rate = if fields.has("annual_rate") || fields.has("daily_rate") { Some(rate(fields)?) } else { None };
     Ok(SpecifiedTerms {
         rate,
@@ -102,7 +105,7 @@ pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<Sp
         accrual: fields.optional("interest_accrual", accrual)?,
         day_count: fields.optional("day_count", day_count)?,
         rounding: fields.optional("rounding", |json, at| {
-            rounding(json, at, |json, at| minor_money(json, at, currency))
+            rounding(json, at, |json, at| parse_minor_units(json, at, currency))
         })?,
         down_payment: fields.optional("down_payment_percent", percent)?,
         flat_base: fields.optional("flat_base", flat_base)?,
@@ -111,7 +114,11 @@ pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<Sp
     })
 }
 
-pub(crate) fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) -> Result<Money, FieldError> {
+pub(crate) fn parse_minor_units(
+    json: &Json,
+    at: &FieldPath,
+    currency: Option<Currency>,
+) -> Result<Money, FieldError> {
     match (json, currency) {
         (Json::Text(text), Some(currency)) if text.contains('.') => money(json, at, currency),
         (Json::Number(digits), Some(currency)) if digits.contains('.') => money(json, at, currency),
@@ -120,14 +127,14 @@ pub(crate) fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) ->
 }
 
 /// The fields of one object, checked to contain no unknown name.
-pub struct Fields<'j, 'a> {
+pub struct ObjectFields<'j, 'a> {
     fields: &'j [(Cow<'a, str>, Json<'a>)],
-    path: &'j Path<'j>,
+    path: &'j FieldPath<'j>,
 }
 
-impl<'j, 'a> Fields<'j, 'a> {
+impl<'j, 'a> ObjectFields<'j, 'a> {
     /// Returns the fields of `json`, which must all be in `known`.
-    pub fn of(json: &'j Json<'a>, path: &'j Path<'j>, known: &[&str]) -> Result<Self, FieldError> {
+    pub fn of(json: &'j Json<'a>, path: &'j FieldPath<'j>, known: &[&str]) -> Result<Self, FieldError> {
         let fields = object(json, path)?;
         match fields.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
             Some((name, _)) => Err(unknown_field(&path.field(name), known)),
@@ -141,7 +148,7 @@ impl<'j, 'a> Fields<'j, 'a> {
     }
 
     /// Returns the path of a field, whether or not it is present.
-    pub fn path_of<'p>(&'p self, name: &'p str) -> Path<'p> {
+    pub fn path_of<'p>(&'p self, name: &'p str) -> FieldPath<'p> {
         self.path.field(name)
     }
 
@@ -149,7 +156,7 @@ impl<'j, 'a> Fields<'j, 'a> {
     pub fn optional<T>(
         &self,
         name: &str,
-        read: impl FnOnce(&Json, &Path) -> Result<T, FieldError>,
+        read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
     ) -> Result<Option<T>, FieldError> {
         let field = self.fields.iter().find(|(field, json)| field == name && *json != Json::Null);
         field.map(|(_, json)| read(json, &self.path.field(name))).transpose()
@@ -159,7 +166,7 @@ impl<'j, 'a> Fields<'j, 'a> {
     pub fn required<T>(
         &self,
         name: &str,
-        read: impl FnOnce(&Json, &Path) -> Result<T, FieldError>,
+        read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
     ) -> Result<T, FieldError> {
         self.optional(name, read)?.ok_or_else(|| self.path.field(name).error("is missing"))
     }
@@ -168,7 +175,7 @@ impl<'j, 'a> Fields<'j, 'a> {
 /// Defines a parser for each enum whose variants are selected by name.
 macro_rules! choices {
     ($($function:ident($choice:ty);)*) => {
-        $(pub(crate) fn $function(json: &Json, at: &Path) -> Result<$choice, FieldError> {
+        $(pub(crate) fn $function(json: &Json, at: &FieldPath) -> Result<$choice, FieldError> {
             <$choice>::from_name(text(json, at)?).ok_or_else(|| {
                 let known: Vec<&str> = <$choice>::ALL.iter().map(|choice| choice.name()).collect();
                 at.error(format!("must be one of {}", known.join(", ")))
@@ -190,7 +197,7 @@ choices! {
 }
 
 /// Parses a day count convention from its canonical name or a common alias.
-fn day_count(json: &Json, at: &Path) -> Result<DayCount, FieldError> {
+fn day_count(json: &Json, at: &FieldPath) -> Result<DayCount, FieldError> {
     DayCount::from_common_name(text(json, at)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
         at.error(format!("must be one of {}", known.join(", ")))
@@ -200,7 +207,7 @@ fn day_count(json: &Json, at: &Path) -> Result<DayCount, FieldError> {
 /// Returns the digits of a decimal value, given as either a string or a number.
 pub(crate) fn decimal_digits<'j>(
     json: &'j Json<'_>,
-    at: &Path,
+    at: &FieldPath,
     example: &str,
 ) -> Result<&'j str, FieldError> {
     match json {
@@ -212,12 +219,12 @@ pub(crate) fn decimal_digits<'j>(
     }
 }
 
-pub(crate) fn currency(json: &Json, at: &Path) -> Result<Currency, FieldError> {
+pub(crate) fn currency(json: &Json, at: &FieldPath) -> Result<Currency, FieldError> {
     let code = text(json, at)?;
     Currency::from_code(code).ok_or_else(|| at.error(format!("'{code}' is not an ISO 4217 code such as CNY")))
 }
 
-pub(crate) fn money(json: &Json, at: &Path, currency: Currency) -> Result<Money, FieldError> {
+pub(crate) fn money(json: &Json, at: &FieldPath, currency: Currency) -> Result<Money, FieldError> {
     let decimals = currency.decimals();
     let example = format!("\"{}\"", Money::new(1_000_000).display(decimals));
     let digits = decimal_digits(json, at, &example)?;
@@ -230,7 +237,7 @@ pub(crate) fn money(json: &Json, at: &Path, currency: Currency) -> Result<Money,
 }
 
 /// Parses a percentage.
-pub fn percent(json: &Json, at: &Path) -> Result<Percent, FieldError> {
+pub fn percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
     let digits = decimal_digits(json, at, "\"7.2\"")?;
     Percent::parse(digits).ok_or_else(|| {
         at.error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
@@ -238,7 +245,7 @@ pub fn percent(json: &Json, at: &Path) -> Result<Percent, FieldError> {
 }
 
 /// Parses a date.
-pub fn day(json: &Json, at: &Path) -> Result<Day, FieldError> {
+pub fn day(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
     let date = text(json, at)?;
     Day::parse(date).ok_or_else(|| {
         at.error(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
@@ -246,7 +253,7 @@ pub fn day(json: &Json, at: &Path) -> Result<Day, FieldError> {
 }
 
 /// Parses a booking date. Business dates start at the same epoch as timestamps.
-pub fn booking_date(json: &Json, at: &Path) -> Result<Day, FieldError> {
+pub fn booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
     let day = day(json, at)?;
     if day.number() > 0 {
         Ok(day)
@@ -255,7 +262,7 @@ pub fn booking_date(json: &Json, at: &Path) -> Result<Day, FieldError> {
     }
 }
 
-fn rate(fields: &Fields) -> Result<Rate, FieldError> {
+fn rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
     match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Ok(Rate::annual(annual)),
         (None, Some(daily)) => Ok(Rate::daily(daily)),
@@ -266,7 +273,7 @@ fn rate(fields: &Fields) -> Result<Rate, FieldError> {
     }
 }
 
-fn parse_instalment_timing(fields: &Fields) -> Result<Timing, FieldError> {
+fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> {
     let period = fields.optional("period", period)?;
     let Some(due_dates) = fields.optional("due_dates", days)? else {
         let periods = fields.required("periods", integer)?;
@@ -288,12 +295,12 @@ fn parse_instalment_timing(fields: &Fields) -> Result<Timing, FieldError> {
     Ok(Timing::Dates { due_dates, period })
 }
 
-pub(crate) fn days(json: &Json, at: &Path) -> Result<Vec<Day>, FieldError> {
+pub(crate) fn days(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
     parse_each(json, at, day)
 }
 
-pub(crate) fn period(json: &Json, at: &Path) -> Result<Period, FieldError> {
-    let fields = Fields::of(json, at, &["unit", "every"])?;
+pub(crate) fn period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> {
+    let fields = ObjectFields::of(json, at, &["unit", "every"])?;
     Ok(Period {
         unit: fields.required("unit", period_unit)?,
         every: fields.optional("every", integer)?.unwrap_or(1),
@@ -302,10 +309,10 @@ pub(crate) fn period(json: &Json, at: &Path) -> Result<Period, FieldError> {
 
 fn rounding(
     json: &Json,
-    at: &Path,
-    unit: impl Fn(&Json, &Path) -> Result<Money, FieldError>,
+    at: &FieldPath,
+    unit: impl Fn(&Json, &FieldPath) -> Result<Money, FieldError>,
 ) -> Result<Rounding, FieldError> {
-    let fields = Fields::of(json, at, &["mode", "to", "instalment_to"])?;
+    let fields = ObjectFields::of(json, at, &["mode", "to", "instalment_to"])?;
     Ok(Rounding {
         mode: fields.required("mode", rounding_mode)?,
         to: fields.required("to", &unit)?,
@@ -313,8 +320,8 @@ fn rounding(
     })
 }
 
-fn parse_grace_periods(json: &Json, at: &Path) -> Result<Grace, FieldError> {
-    let fields = Fields::of(json, at, &["principal", "interest", "interest_free"])?;
+fn parse_grace_periods(json: &Json, at: &FieldPath) -> Result<Grace, FieldError> {
+    let fields = ObjectFields::of(json, at, &["principal", "interest", "interest_free"])?;
     let count = |name| fields.optional(name, integer).map(Option::unwrap_or_default);
     Ok(Grace {
         principal: count("principal")?,
@@ -326,12 +333,12 @@ fn parse_grace_periods(json: &Json, at: &Path) -> Result<Grace, FieldError> {
 /// Parses a list of dated amounts.
 fn dated_amounts<T>(
     json: &Json,
-    at: &Path,
+    at: &FieldPath,
     currency: Currency,
     make: impl Fn(Day, Money) -> T,
 ) -> Result<Vec<T>, FieldError> {
     parse_each(json, at, |json, at| {
-        let fields = Fields::of(json, at, &["on", "amount"])?;
+        let fields = ObjectFields::of(json, at, &["on", "amount"])?;
         Ok(make(
             fields.required("on", day)?,
             fields.required("amount", |json, at| money(json, at, currency))?,
@@ -350,12 +357,12 @@ mod tests {
         "rounding":{"mode":"half_even","to":"0.01"}}"#;
 
     fn error_field(text: &str) -> String {
-        terms(&parse(text).unwrap()).unwrap_err().field
+        parse_loan_terms(&parse(text).unwrap()).unwrap_err().field
     }
 
     #[test]
     fn parses_basic_terms() {
-        let (terms, currency) = terms(&parse(PLAIN).unwrap()).unwrap();
+        let (terms, currency) = parse_loan_terms(&parse(PLAIN).unwrap()).unwrap();
         assert_eq!(currency.code(), "CNY");
         assert_eq!(terms.principal, Money::new(1_000_000));
         assert_eq!(terms.rounding.to, Money::new(1));
@@ -368,7 +375,7 @@ mod tests {
             "\"periods\":12",
             "\"periods\":2,\"due_dates\":[\"2026-02-28\",\"2026-03-31\"],\"first_due_on\":\"2026-02-28\",\"grace\":null",
         );
-        let (terms, _) = terms(&parse(&text).unwrap()).unwrap();
+        let (terms, _) = parse_loan_terms(&parse(&text).unwrap()).unwrap();
         assert!(matches!(terms.timing, Timing::Dates { due_dates, .. } if due_dates.len() == 2));
         assert_eq!(error_field(&PLAIN.replace("\"CNY\"", "null")), "currency");
     }

@@ -54,7 +54,7 @@ impl CatalogueFile {
             let locale: LanguageIdentifier = self.tag.parse().unwrap_or_default();
             let mut bundle = FluentBundle::new_concurrent(vec![locale]);
             bundle.set_use_isolating(false);
-            bundle.add_function("COUNT", count).expect("the bundle is empty");
+            bundle.add_function("COUNT", fluent_count).expect("the bundle is empty");
             bundle.add_resource_overriding(Arc::clone(&resource));
             let texts = patterns(&resource)
                 .into_iter()
@@ -87,7 +87,7 @@ fn patterns(resource: &FluentResource) -> Vec<(String, &Pattern<&str>)> {
 }
 
 /// The Fluent function `COUNT`: converts a formatted count, such as `1,200`, to a number that selects a variant.
-fn count<'a>(positional: &[FluentValue<'a>], _named: &FluentArgs<'_>) -> FluentValue<'a> {
+fn fluent_count<'a>(positional: &[FluentValue<'a>], _named: &FluentArgs<'_>) -> FluentValue<'a> {
     let Some(FluentValue::String(text)) = positional.first() else { return FluentValue::Error };
     text.replace(',', "").parse::<u64>().map_or(FluentValue::None, FluentValue::from)
 }

@@ -11,7 +11,7 @@ pub enum Language {
 }
 
 /// The environment variables that select a language, in order of precedence.
-const VARIABLES: [&str; 4] = ["FEN_LANG", "LC_ALL", "LC_MESSAGES", "LANG"];
+const LANGUAGE_ENV_VARIABLES: [&str; 4] = ["FEN_LANG", "LC_ALL", "LC_MESSAGES", "LANG"];
 
 impl Language {
     /// All supported languages.
@@ -49,7 +49,9 @@ impl Language {
     /// Returns the language selected by the first non-empty one of `FEN_LANG`, `LC_ALL`, `LC_MESSAGES` and
     /// `LANG`, or English. `variable` returns the value of an environment variable.
     pub fn from_environment(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let locale = VARIABLES.into_iter().find_map(|name| variable(name).filter(|value| !value.is_empty()));
+        let locale = LANGUAGE_ENV_VARIABLES
+            .into_iter()
+            .find_map(|name| variable(name).filter(|value| !value.is_empty()));
         locale.and_then(|locale| Self::from_tag(&locale)).unwrap_or_default()
     }
 }

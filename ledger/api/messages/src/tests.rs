@@ -47,7 +47,7 @@ fn files_of(language: Language) -> impl Iterator<Item = &'static CatalogueFile> 
 }
 
 /// Returns the crate directory that reads an area through a generated struct.
-fn struct_reader(area: &str) -> Option<&'static str> {
+fn consumer_source_dir(area: &str) -> Option<&'static str> {
     let console = area.starts_with("console-").then_some("cluster/console/src");
     console.or((area == "document").then_some("documents/src"))
 }
@@ -85,7 +85,7 @@ fn macro_arguments(text: &str) -> Vec<&str> {
 }
 
 /// Returns each call of a macro: the file, the first argument, and the names of the others.
-fn calls(name: &str) -> Vec<(&'static str, &'static str, BTreeSet<&'static str>)> {
+fn find_macro_calls(name: &str) -> Vec<(&'static str, &'static str, BTreeSet<&'static str>)> {
     let (mut found, opening) = (Vec::new(), format!("{name}!("));
     for (path, text) in SOURCES.iter() {
         for (index, _) in text.match_indices(&opening) {
@@ -151,7 +151,7 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
     let by_id: Vec<_> =
         ["text", "translate", "translate_line", "translate_on_new_line", "translate_paragraph", "message"]
             .into_iter()
-            .flat_map(calls)
+            .flat_map(find_macro_calls)
             .collect();
     assert!(by_id.len() > 500, "only {} calls were found", by_id.len());
     for (path, id, names) in by_id.into_iter().filter(|(_, id, _)| id.starts_with('"')) {
@@ -159,10 +159,10 @@ fn every_id_in_the_source_exists_and_receives_its_arguments() {
         assert!(english.contains(id), "{path}: no message has the id {id}");
         assert_eq!(names, variables(id).into_iter().collect(), "{path}: {id}");
     }
-    for (path, template, names) in calls("fill") {
+    for (path, template, names) in find_macro_calls("fill") {
         // A template in a variable is checked by a debug assertion when it is formatted.
         let Some((_, field)) = template.rsplit_once('.') else { continue };
-        let areas = files_of(Language::English).filter(|file| struct_reader(file.area).is_some());
+        let areas = files_of(Language::English).filter(|file| consumer_source_dir(file.area).is_some());
         let mut candidates = areas.map(|file| format!("{}-{}", file.area, field.replace('_', "-")));
         assert!(candidates.any(|id| names == variables(&id).into_iter().collect()), "{path}: {template}");
     }
@@ -178,7 +178,7 @@ fn no_id_is_unused() {
     let is_name_character = |character: char| character.is_alphanumeric() || character == '_';
     let mut unused = Vec::new();
     for file in files_of(Language::Chinese) {
-        let reader = struct_reader(file.area);
+        let reader = consumer_source_dir(file.area);
         let readers = SOURCES.iter().filter(|(path, _)| reader.is_some_and(|reader| path.contains(reader)));
         let fields = readers.flat_map(|(_, text)| text.split('.').skip(1));
         let fields: BTreeSet<_> =

@@ -280,7 +280,7 @@ fn text(bytes: &[u8]) -> Result<String, String> {
 fn amount(text: &str, currency: Option<Currency>) -> Result<i128, String> {
     let decimals = currency.map_or(2, Currency::decimals);
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));
-    let minor = fen_payments::values::decimal(&digits.replace(',', "."), decimals);
+    let minor = fen_payments::values::parse_scaled_decimal(&digits.replace(',', "."), decimals);
     let minor = minor.map_err(|problem| format!("the amount '{text}' {problem}"))?;
     i128::try_from(minor).map(|minor| sign * minor).map_err(|_| format!("the amount '{text}' is too large"))
 }

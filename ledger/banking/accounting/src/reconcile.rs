@@ -213,7 +213,7 @@ fn find_unmatched(
     let mut matched_ours = HashSet::new();
     let mut remaining: Vec<usize> = Vec::new();
     for (index, entry) in theirs.iter().enumerate() {
-        let references = entry.references.iter().filter_map(|text| fen_payments::values::id(text));
+        let references = entry.references.iter().filter_map(|text| fen_payments::values::parse_id(text));
         let found = references.into_iter().find_map(|reference| {
             let indexes = by_reference.get(&(reference, entry.amount))?;
             indexes.iter().rev().find(|index| !matched_ours.contains(*index)).copied()

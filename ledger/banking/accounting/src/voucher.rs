@@ -9,7 +9,7 @@
 
 use crate::sum::PostingSide;
 use fen_book::reversal::further_reversal_id;
-use fen_book::voucher::{VOUCHER_CODE, VOUCHER_MARK};
+use fen_book::voucher::{VOUCHER_CODE, VOUCHER_USER_DATA_MARKER};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferFlags, TransferId};
 use fen_payments::ids::FileIds;
 use std::collections::BTreeSet;
@@ -78,7 +78,7 @@ impl VoucherError {
 
 /// Returns the ids that a voucher's legs can have, in order.
 pub fn leg_ids(voucher: u128) -> impl Iterator<Item = TransferId> {
-    let others = (2..LINES_MAX).map(move |leg| FileIds::derived(voucher, &format!("voucher leg {leg}")));
+    let others = (2..LINES_MAX).map(move |leg| FileIds::derive_id(voucher, &format!("voucher leg {leg}")));
     std::iter::once(voucher).chain(others).map(TransferId::new)
 }
 
@@ -100,7 +100,7 @@ pub fn reversal(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
         amount: leg.amount,
         user_data_128: leg.id.get(),
         user_data_64: rejected_attempts,
-        user_data_32: VOUCHER_MARK,
+        user_data_32: VOUCHER_USER_DATA_MARKER,
         ledger: leg.ledger,
         code: leg.code,
         ..Transfer::default()
@@ -157,7 +157,7 @@ impl Voucher {
             lines.collect::<Vec<_>>().join(",")
         };
         let content = [text(PostingSide::Debit), text(PostingSide::Credit), self.narrative.clone()].join(";");
-        u64::try_from(FileIds::derived(self.id, &content) >> 64).unwrap_or_default()
+        u64::try_from(FileIds::derive_id(self.id, &content) >> 64).unwrap_or_default()
     }
 
     /// Returns the chain that posts the voucher.
@@ -179,7 +179,7 @@ impl Voucher {
                 amount: Amount::new(amount),
                 user_data_128: self.id,
                 user_data_64: checksum,
-                user_data_32: VOUCHER_MARK,
+                user_data_32: VOUCHER_USER_DATA_MARKER,
                 ledger: LedgerCode::new(self.ledger),
                 code: Code::new(VOUCHER_CODE),
                 ..Transfer::default()

@@ -10,9 +10,9 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::money;
-use fen_workflows::formatting::{id, money_in, parse_id};
+use fen_workflows::formatting::{format_id, format_money, parse_id};
 use fen_workflows::language::format_day;
-use fen_workflows::loan::{InstalmentView, LoanResponse, Minor};
+use fen_workflows::loan::{InstalmentView, LoanResponse, MinorUnits};
 
 /// A loan and its repayment account.
 pub(crate) struct LoanWithAccount {
@@ -24,12 +24,12 @@ pub(crate) struct LoanWithAccount {
 }
 
 impl LoanWithAccount {
-    pub(crate) fn money(&self, minor: Minor) -> String {
+    pub(crate) fn money(&self, minor: MinorUnits) -> String {
         money(self.ledger, minor.0)
     }
 
-    fn money_in(&self, minor: Minor) -> String {
-        money_in(self.ledger, minor.0.unsigned_abs())
+    fn money_in(&self, minor: MinorUnits) -> String {
+        format_money(self.ledger, minor.0.unsigned_abs())
     }
 
     fn written_off(&self) -> DocumentError {
@@ -48,7 +48,7 @@ impl DocumentSource<'_> {
     }
 
     fn any_loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
-        let name = id(number);
+        let name = format_id(number);
         let loan = self.connection.loan(number)?;
         let loan =
             loan.ok_or_else(|| DocumentError::NotFound(message!("error-loan-does-not-exist", loan = name)))?;
@@ -153,7 +153,7 @@ pub(crate) fn instalment_table<'a>(
         &headers.collect::<Vec<_>>().iter().map(String::as_str).collect::<Vec<_>>(),
     );
     let cells = |leading: [String; 2], amounts: &[i128; 8]| {
-        let amounts = visible_columns.iter().map(|column| entry.money(Minor(amounts[*column])));
+        let amounts = visible_columns.iter().map(|column| entry.money(MinorUnits(amounts[*column])));
         leading.into_iter().chain(amounts).collect::<Vec<String>>()
     };
     let mut sums = [0_i128; 8];

@@ -12,7 +12,7 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
 use fen_terms::{Currency, Day, Money};
 use fen_workflows::agreement;
-use fen_workflows::formatting::money_in;
+use fen_workflows::formatting::format_money;
 use fen_workflows::language::format_day;
 
 impl DocumentSource<'_> {
@@ -92,7 +92,7 @@ impl DocumentSource<'_> {
         document.add_fact(texts.account, name.clone());
         document.add_fact(texts.rate, rate.clone());
         if let Some(minimum) = terms.minimum {
-            document.add_fact(texts.minimum_balance, money_in(ledger, minimum.amount.get()));
+            document.add_fact(texts.minimum_balance, format_money(ledger, minimum.amount.get()));
         }
         for period in later {
             let date = format_day(self.language, period.on);
@@ -134,7 +134,7 @@ fn rate_periods(terms: &DepositTerms, opened_on: Day, from: Day) -> Vec<RateChan
 fn describe_tiers(texts: &DocumentLabels, ledger: u32, rule: TierRule, tiers: &[Tier]) -> String {
     let describe = |tier: &Tier| {
         let rate = fill!(texts.rate_a_year, rate = tier.annual_rate.to_string());
-        let balance = money_in(ledger, tier.above.get());
+        let balance = format_money(ledger, tier.above.get());
         match rule {
             TierRule::ByParts | TierRule::WholeBalance if tier.above.is_zero() => rate,
             TierRule::ByParts => fill!(texts.tier_part, rate, balance),

@@ -15,7 +15,7 @@ use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
 use fen_workflows::customer;
-use fen_workflows::formatting::{has_loan_event_id, id, money_in};
+use fen_workflows::formatting::{format_id, format_money, is_first_posting_of_loan_event};
 use fen_workflows::language::format_day;
 use fen_workflows::language::spell_amount;
 
@@ -34,13 +34,17 @@ impl DocumentSource<'_> {
     /// Returns an error if the payment does not exist or moved no money, or if a ledger query fails.
     pub fn receipt(&self, payment: TransferId) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
-        let missing =
-            || DocumentError::NotFound(message!("error-payment-does-not-exist", payment = id(payment.get())));
+        let missing = || {
+            DocumentError::NotFound(message!(
+                "error-payment-does-not-exist",
+                payment = format_id(payment.get())
+            ))
+        };
         let transfer = self.connection.transfer(payment)?.ok_or_else(missing)?;
         let transfer = self.posting_of(transfer)?;
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         if loan_posting(&transfer).is_some() && !is_customer_account(from) && !is_customer_account(to) {
-            let message = message!("error-payment-is-internal", payment = id(payment.get()));
+            let message = message!("error-payment-is-internal", payment = format_id(payment.get()));
             return Err(DocumentError::NothingToReport(message));
         }
         let payer = self.connection.account(from)?;
@@ -51,16 +55,16 @@ impl DocumentSource<'_> {
         let is_reversed = reversal.is_some() || self.is_reversed_loan_event(&transfer)?;
         let title = if is_reversed { texts.receipt_reversed } else { texts.receipt };
         let mut document = self.document_for(if is_by_customer { from } else { to }, title);
-        document.file_name = format!("receipt-{}", id(payment.get()));
+        document.file_name = format!("receipt-{}", format_id(payment.get()));
         if let Some(reversal) = reversal {
             let date = self.booking_date(&reversal)?;
-            document.text.push(fill!(texts.reversed_by, date, payment = id(reversal.id.get())));
+            document.text.push(fill!(texts.reversed_by, date, payment = format_id(reversal.id.get())));
         } else if is_reversed {
             document.text.push(texts.reversed.to_owned());
         }
         let (ledger, minor) = (transfer.ledger.get(), self.amount_paid(&transfer)?);
         document.add_fact(texts.made_on, self.booking_date(&transfer)?);
-        document.add_fact(texts.amount, money_in(ledger, minor));
+        document.add_fact(texts.amount, format_money(ledger, minor));
         document.add_fact(texts.in_words, spell_amount(self.language, ledger, minor));
         document.add_fact(texts.from, self.party(from));
         document.add_fact(texts.to, self.party(to));
@@ -69,11 +73,11 @@ impl DocumentSource<'_> {
         if let Some(purpose) = purpose {
             document.add_fact(texts.purpose, purpose);
         } else if let Some(original) = reversed_payment_id(&transfer) {
-            document.add_fact(texts.what, fill!(texts.reversal_of, payment = id(original.get())));
+            document.add_fact(texts.what, fill!(texts.reversal_of, payment = format_id(original.get())));
         } else {
             document.add_fact(texts.what, self.transfer_kind(&transfer));
         }
-        document.add_fact(texts.number, id(transfer.id.get()));
+        document.add_fact(texts.number, format_id(transfer.id.get()));
         document.closing.extend(self.settings.custom_text("receipt", self.language, &[]));
         Ok(document)
     }
@@ -93,7 +97,7 @@ impl DocumentSource<'_> {
             Some(transfer).filter(|transfer| !transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
         };
         posting.ok_or_else(|| {
-            let payment = id(transfer.id.get());
+            let payment = format_id(transfer.id.get());
             DocumentError::NothingToReport(message!("error-payment-moved-no-money", payment))
         })
     }
@@ -101,7 +105,7 @@ impl DocumentSource<'_> {
     /// Returns the amount paid. A loan event has one posting for each component, and the first has its id.
     fn amount_paid(&self, transfer: &Transfer) -> Result<u128, DocumentError> {
         const POSTINGS_MAX: u32 = 64;
-        if !has_loan_event_id(transfer) || !transfer.flags.contains(TransferFlags::LINKED) {
+        if !is_first_posting_of_loan_event(transfer) || !transfer.flags.contains(TransferFlags::LINKED) {
             return Ok(transfer.amount.get());
         }
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
@@ -111,7 +115,10 @@ impl DocumentSource<'_> {
         let lines = self.connection.statement(query, None)?.map(|(page, _)| page.lines).unwrap_or_default();
         let payment = payments(account_id, &lines).into_iter().find(|line| line.transfer.id == transfer.id);
         payment.map(|line| line.transfer.amount.get()).ok_or_else(|| {
-            DocumentError::NotFound(message!("error-payment-does-not-exist", payment = id(transfer.id.get())))
+            DocumentError::NotFound(message!(
+                "error-payment-does-not-exist",
+                payment = format_id(transfer.id.get())
+            ))
         })
     }
 
@@ -119,7 +126,7 @@ impl DocumentSource<'_> {
     fn is_reversed_loan_event(&self, transfer: &Transfer) -> Result<bool, DocumentError> {
         const POSTINGS_MAX: u32 = 8_000;
         let is_reversible = !matches!(loan_posting(transfer), Some("reversed" | "day-end"));
-        if !has_loan_event_id(transfer) || !is_reversible {
+        if !is_first_posting_of_loan_event(transfer) || !is_reversible {
             return Ok(false);
         }
         let events = match self.connection.moved(transfer.user_data_128, vec![transfer.id.get()]) {
@@ -170,7 +177,7 @@ impl DocumentSource<'_> {
         if !is_customer_account(account) {
             return DocumentLabels::of(self.language).banks_loans.to_owned();
         }
-        let holder = customer::of(account.get());
+        let holder = customer::customer_number(account.get());
         let name = self.customers.and_then(|file| file.names(&[holder]).ok()?.remove(&holder));
         match name {
             Some(name) => format!("{name}, {}", account_name(account)),

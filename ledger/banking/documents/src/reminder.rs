@@ -9,7 +9,7 @@ use fen_json::microfinance::TakingsLoanResponse;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
 use fen_terms::Day;
-use fen_workflows::formatting::{id, money_in};
+use fen_workflows::formatting::{format_id, format_money};
 use fen_workflows::language::format_day;
 use fen_workflows::takings;
 
@@ -34,7 +34,7 @@ impl DocumentSource<'_> {
     pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         match self.loan(number) {
             Err(missing @ DocumentError::NotFound(_)) => {
-                self.takings_reminder(&takings::find(self.connection, number)?.ok_or(missing)?)
+                self.takings_reminder(&takings::find_takings_loan(self.connection, number)?.ok_or(missing)?)
             }
             entry => self.instalment_reminder(&entry?),
         }
@@ -58,7 +58,7 @@ impl DocumentSource<'_> {
     }
 
     fn takings_reminder(&self, loan: &TakingsLoanResponse) -> Result<CustomerDocument, DocumentError> {
-        let name = id(loan.id.0);
+        let name = format_id(loan.id.0);
         if loan.state == "written_off" {
             return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
         }
@@ -74,7 +74,7 @@ impl DocumentSource<'_> {
         })?;
         document.add_fact(
             DocumentLabels::of(self.language).open,
-            money_in(loan.ledger, loan.owed.0.unsigned_abs()),
+            format_money(loan.ledger, loan.owed.0.unsigned_abs()),
         );
         Ok(document)
     }
@@ -91,7 +91,7 @@ impl DocumentSource<'_> {
         let date = loan.as_of.map_or_else(String::new, |day| day.to_string());
         document.file_name = format!("reminder-{}-{date}", loan.name);
         let (amount, days) =
-            (money_in(loan.ledger, loan.overdue.unsigned_abs()), loan.days_past_due.to_string());
+            (format_money(loan.ledger, loan.overdue.unsigned_abs()), loan.days_past_due.to_string());
         let (account, name) =
             (account_name(loan.account), document.holder.first().cloned().unwrap_or_default());
         let day = loan.as_of.map_or_else(String::new, |day| format_day(self.language, day));

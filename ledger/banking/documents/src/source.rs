@@ -7,7 +7,7 @@ use fen_connection::Connection;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_messages::Language;
 use fen_workflows::customer;
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use std::path::Path;
 
 /// The inputs from which a document is built.
@@ -29,7 +29,7 @@ impl DocumentSource<'_> {
     /// Returns the stored details of an account's holder. If they are unavailable, the document shows the
     /// customer number.
     fn details(&self, account: AccountId) -> Option<CustomerDetails> {
-        self.customers?.details(customer::of(account.get())).ok().flatten()
+        self.customers?.details(customer::customer_number(account.get())).ok().flatten()
     }
 
     /// Creates a document addressed to an account's holder, with their name, address and number.
@@ -43,7 +43,7 @@ impl DocumentSource<'_> {
             title: title.to_owned(),
             holder: lines.filter(|line| !line.is_empty()).collect(),
             named_customers: (!details.is_empty())
-                .then_some(customer::of(account.get()))
+                .then_some(customer::customer_number(account.get()))
                 .into_iter()
                 .collect(),
             ..CustomerDocument::default()
@@ -55,5 +55,5 @@ impl DocumentSource<'_> {
 pub(crate) fn account_name(account: AccountId) -> String {
     let (holder, number) = (account.get() >> 64, account.get() & u128::from(u64::MAX));
     let is_short = holder > 0 && holder < u128::from(u64::MAX) && (1..=999_999).contains(&number);
-    if is_short { format!("{holder}/{number}") } else { id(account.get()) }
+    if is_short { format!("{holder}/{number}") } else { format_id(account.get()) }
 }

@@ -13,10 +13,10 @@ use fen_messages::message;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
-use fen_workflows::files::{PaymentFiles, reason};
-use fen_workflows::interbank::{card_payment, interbank_payment};
+use fen_workflows::files::{PaymentFiles, payment_narrative};
+use fen_workflows::interbank::{describe_card_payment, describe_interbank_payment};
 use fen_workflows::language::format_day;
-use fen_workflows::language::term;
+use fen_workflows::language::localize_term;
 use std::collections::{BTreeSet, HashMap};
 
 /// The number of lines fetched per query.
@@ -44,7 +44,7 @@ impl DocumentSource<'_> {
         let mut document = self.document_for(account, labels.statement);
         document.file_name = file_name(account, days);
         document.add_fact(labels.account, account_name(account));
-        document.add_fact(labels.customer_number, customer::of(account.get()).to_string());
+        document.add_fact(labels.customer_number, customer::customer_number(account.get()).to_string());
         document.add_fact(labels.currency, currency(ledger));
         document.add_fact(labels.period, self.format_period(days));
         let net =
@@ -161,8 +161,10 @@ impl DocumentSource<'_> {
         // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes =
             self.customers.and_then(|file| file.purposes(&text_keys).ok()).unwrap_or_default();
-        let counterparties: BTreeSet<u64> =
-            lines.iter().map(|line| customer::of(counterparty_of(account, &line.transfer).get())).collect();
+        let counterparties: BTreeSet<u64> = lines
+            .iter()
+            .map(|line| customer::customer_number(counterparty_of(account, &line.transfer).get()))
+            .collect();
         let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
         let names: HashMap<u64, String> =
             self.customers.and_then(|file| file.names(&counterparties).ok()).unwrap_or_default();
@@ -177,9 +179,9 @@ impl DocumentSource<'_> {
                 (!details.mandate_id.is_empty()).then(|| fill!(labels.mandate, mandate = details.mandate_id));
             let creditor = (!details.creditor_id.is_empty())
                 .then(|| fill!(labels.creditor_id, creditor = details.creditor_id));
-            let file_purpose = reason(info, transfer.credit_account_id == account);
+            let file_purpose = payment_narrative(info, transfer.credit_account_id == account);
             let counterparty = counterparty_of(account, transfer);
-            let name = names.get(&customer::of(counterparty.get())).cloned();
+            let name = names.get(&customer::customer_number(counterparty.get())).cloned();
             let is_known = name.is_some();
             let name = name.or_else(|| {
                 is_customer_account(counterparty)
@@ -222,15 +224,15 @@ impl DocumentSource<'_> {
     pub(crate) fn transfer_kind(&self, transfer: &Transfer) -> String {
         let labels = DocumentLabels::of(self.language);
         if let Some(event) = fen_ledger::loan_posting(transfer) {
-            let loan = fen_workflows::formatting::id(transfer.user_data_128);
-            return fill!(labels.loan_of, loan, event = term(self.language, event));
+            let loan = fen_workflows::formatting::format_id(transfer.user_data_128);
+            return fill!(labels.loan_of, loan, event = localize_term(self.language, event));
         }
-        if let Some((name, id)) = interbank_payment(transfer) {
-            return format!("{} {id}", term(self.language, name));
+        if let Some((name, id)) = describe_interbank_payment(transfer) {
+            return format!("{} {id}", localize_term(self.language, name));
         }
         let posting = fen_ledger::deposit_posting(transfer)
-            .or_else(|| card_payment(transfer))
-            .map(|name| term(self.language, name));
+            .or_else(|| describe_card_payment(transfer))
+            .map(|name| localize_term(self.language, name));
         posting.unwrap_or_else(|| labels.payment.to_owned())
     }
 }

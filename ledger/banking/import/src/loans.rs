@@ -384,11 +384,11 @@ fn statuses<S: Display>(outcomes: &[Outcome<S>]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_json::responses::Minor;
+    use fen_json::responses::MinorUnits;
 
     fn instalment(due_on: &str) -> InstalmentView {
         let none = ComponentAmounts::default();
-        let due = ComponentAmounts { principal: Minor(100), interest: Minor(5), ..none };
+        let due = ComponentAmounts { principal: MinorUnits(100), interest: MinorUnits(5), ..none };
         InstalmentView {
             n: 0,
             kind: String::new(),
@@ -399,7 +399,7 @@ mod tests {
             paid_late: none,
             waived: none,
             written_off: none,
-            subsidised: Minor(0),
+            subsidised: MinorUnits(0),
             outstanding: due,
         }
     }

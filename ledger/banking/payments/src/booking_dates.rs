@@ -5,7 +5,7 @@
 //! accept past dates as specified, it is the date of the file's earliest loan, so that later loans wait for
 //! their dates instead of being future-dated.
 
-use crate::rules::{PastDates, Rules};
+use crate::rules::{PastDatePolicy, PaymentFileRules};
 use crate::submission::{FileInspection, Submission};
 use fen_book::BusinessDate;
 use fen_book::payment_files::BatchFile;
@@ -13,7 +13,7 @@ use fen_terms::Day;
 
 /// Items that are not booked on their requested date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct MovedItems {
+pub struct RescheduledItems {
     /// The requested date.
     pub requested_on: Day,
     /// The booking date, or `None` if the rules require the items to be rejected.
@@ -21,12 +21,12 @@ pub struct MovedItems {
     /// The number of items.
     pub items: u64,
     /// The reason for the change.
-    pub reason: MoveReason,
+    pub reason: DateShiftReason,
 }
 
 /// The reason why a booking date is moved.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum MoveReason {
+pub enum DateShiftReason {
     /// The date is in the past.
     Past,
     /// The cut-off time of that day has passed.
@@ -35,7 +35,7 @@ pub enum MoveReason {
     NonBusinessDay,
 }
 
-impl MoveReason {
+impl DateShiftReason {
     /// Returns a human-readable description.
     pub const fn description(self) -> &'static str {
         match self {
@@ -66,7 +66,7 @@ pub struct LateArrival {
 
 impl LateArrival {
     /// Returns the arrival of a submitted file, unless all its due items can be executed at once.
-    pub(crate) fn of(rules: &Rules, submission: &Submission<'_>) -> Option<Self> {
+    pub(crate) fn of(rules: &PaymentFileRules, submission: &Submission<'_>) -> Option<Self> {
         let executes_from = rules.earliest_business_day(submission.today, submission.now);
         (executes_from > submission.today).then_some(Self { received_on: submission.today, executes_from })
     }
@@ -84,11 +84,12 @@ impl LateArrival {
 impl FileInspection {
     /// Adjusts the file for a ledger that has no business date yet.
     #[must_use]
-    pub fn for_new_ledger(mut self, rules: &Rules) -> Self {
+    pub fn for_new_ledger(mut self, rules: &PaymentFileRules) -> Self {
         let loans = |(day, [_, loans]): (&Day, &[u64; 2])| (*loans > 0).then_some(*day);
         let first = self.checked.days.iter().find_map(loans);
-        let first =
-            first.filter(|day| rules.dates.past == PastDates::AsStated && is_before(*day, &self.file));
+        let first = first.filter(|day| {
+            rules.dates.past == PastDatePolicy::AsStated && is_before_first_item_date(*day, &self.file)
+        });
         if let Some(day) = first {
             self.file.first_on = BusinessDate::new(day.number());
             self.starts_on = Some(day);
@@ -97,7 +98,11 @@ impl FileInspection {
     }
 
     /// Returns the groups of items that are not booked on their requested date.
-    pub fn moved_items(&self, rules: &Rules, submission: &Submission<'_>) -> Vec<MovedItems> {
+    pub fn moved_items(
+        &self,
+        rules: &PaymentFileRules,
+        submission: &Submission<'_>,
+    ) -> Vec<RescheduledItems> {
         let today = self.starts_on.unwrap_or(submission.today);
         let earliest =
             self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
@@ -108,24 +113,26 @@ impl FileInspection {
             let booked_on = rolled.max(earliest);
             let is_past = rolled < today;
             let reason = if is_past {
-                MoveReason::Past
+                DateShiftReason::Past
             } else if rolled > requested_on {
-                MoveReason::NonBusinessDay
+                DateShiftReason::NonBusinessDay
             } else {
-                MoveReason::CutOff
+                DateShiftReason::CutOff
             };
             // A loan that is valued from its own date is never moved, regardless of when it is entered.
-            let keeps_day = is_past && rules.dates.past == PastDates::AsStated;
+            let keeps_day = is_past && rules.dates.past == PastDatePolicy::AsStated;
             let items = if keeps_day { transfers } else { transfers + loans };
             let instant = self.checked.instant_days.get(&requested_on).copied().unwrap_or(0);
             let instant = if self.checked.executes_instantly() { instant } else { 0 };
-            let is_rejected = is_past && rules.dates.past == PastDates::Refuse;
-            let groups =
-                [(instant, requested_on.max(today), MoveReason::Past), (items - instant, booked_on, reason)];
+            let is_rejected = is_past && rules.dates.past == PastDatePolicy::Refuse;
+            let groups = [
+                (instant, requested_on.max(today), DateShiftReason::Past),
+                (items - instant, booked_on, reason),
+            ];
             for (items, booked_on, reason) in groups {
                 if booked_on != requested_on && items > 0 {
                     let booked_on = (!is_rejected).then_some(booked_on);
-                    moved_items.push(MovedItems { requested_on, booked_on, items, reason });
+                    moved_items.push(RescheduledItems { requested_on, booked_on, items, reason });
                 }
             }
         }
@@ -133,16 +140,16 @@ impl FileInspection {
     }
 }
 
-fn is_before(day: Day, file: &BatchFile) -> bool {
+fn is_before_first_item_date(day: Day, file: &BatchFile) -> bool {
     day.number() < file.first_on.get()
 }
 
 /// Returns the business date for a ledger that has none yet: the calendar date, or the date on which the
 /// file's loans start.
-pub(crate) fn initial_business_date(file: &BatchFile, rules: &Rules, calendar: Day) -> Day {
+pub(crate) fn initial_business_date(file: &BatchFile, rules: &PaymentFileRules, calendar: Day) -> Day {
     let first_on = Day::from_number(file.first_on.get()).filter(|_| !file.first_on.is_zero());
     match (rules.dates.past, first_on) {
-        (PastDates::AsStated, Some(first_on)) => first_on.min(calendar),
-        (PastDates::AsStated | PastDates::Today | PastDates::Refuse, _) => calendar,
+        (PastDatePolicy::AsStated, Some(first_on)) => first_on.min(calendar),
+        (PastDatePolicy::AsStated | PastDatePolicy::Today | PastDatePolicy::Refuse, _) => calendar,
     }
 }

@@ -5,10 +5,13 @@
 //! does not grow with the number of items: duplicate ids are detected on disk (`duplicates.rs`).
 
 use crate::duplicates::DuplicateDetector;
-use crate::item::{Block, DUE, FileElement, FileHeader, Format, Item, ItemSource, Operation, Sum};
+use crate::item::{
+    AMOUNT_DUE_SENTINEL, ControlSum, FileElement, FileHeader, Item, ItemOperation, ItemSource, PaymentBlock,
+    PaymentFileFormat,
+};
 use crate::item_hash::{full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
-use crate::values::{currency_code, money};
+use crate::values::{currency_code, format_money};
 use fen_book::payment_files::Acceptance;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
@@ -20,10 +23,10 @@ pub const LISTED_ERRORS_MAX: usize = 20;
 
 /// The maximum number of distinct days that are counted. Further days affect only the file's first and last
 /// day.
-const DAYS_MAX: usize = 4_096;
+const COUNTED_DAYS_MAX: usize = 4_096;
 
 /// The maximum number of items in a file. Result files store 32 bytes for each item position.
-pub const ITEMS_MAX: u64 = 1 << 30;
+pub const FILE_ITEMS_MAX: u64 = 1 << 30;
 
 /// A summary of a validated file.
 #[derive(Clone, Debug)]
@@ -31,11 +34,11 @@ pub struct CheckedFile {
     /// The file's header.
     pub head: FileHeader,
     /// The file format.
-    pub format: Format,
+    pub format: PaymentFileFormat,
     /// The number of items.
     pub items: u64,
     /// The sum of the items in major units, regardless of currency.
-    pub sum: Sum,
+    pub sum: ControlSum,
     /// The sum in minor units if there is one currency, otherwise zero.
     pub minor: u128,
     /// The sum in minor units for each currency, by numeric code.
@@ -73,7 +76,9 @@ impl CheckedFile {
 
     /// Returns the total of each currency in major units, with the currency's code.
     pub fn totals(&self) -> impl Iterator<Item = (String, &'static str)> {
-        self.currency_sums.iter().map(|(ledger, minor)| (money(*minor, *ledger), currency_code(*ledger)))
+        self.currency_sums
+            .iter()
+            .map(|(ledger, minor)| (format_money(*minor, *ledger), currency_code(*ledger)))
     }
 }
 
@@ -81,7 +86,7 @@ impl CheckedFile {
 ///
 /// # Errors
 /// Returns an error with the reason if the file is rejected.
-pub fn check(
+pub fn validate_file(
     source: &mut dyn ItemSource,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<CheckedFile, FileError> {
@@ -94,7 +99,7 @@ pub fn check(
                 validator.block = *block;
             }
             FileElement::Item(item) => {
-                validator.item(&item)?;
+                validator.validate_item(&item)?;
                 on_progress(validator.items);
             }
         }
@@ -106,11 +111,11 @@ pub fn check(
 #[derive(Default)]
 struct FileValidator {
     head: FileHeader,
-    block: Block,
+    block: PaymentBlock,
     block_items: u64,
-    block_sum: Sum,
+    block_sum: ControlSum,
     items: u64,
-    sum: Sum,
+    sum: ControlSum,
     minor: u128,
     currency_sums: BTreeMap<u32, u128>,
     ledger: Option<u32>,
@@ -128,11 +133,12 @@ struct FileValidator {
 }
 
 impl FileValidator {
-    fn item(&mut self, item: &Item) -> Result<(), FileError> {
+    fn validate_item(&mut self, item: &Item) -> Result<(), FileError> {
         self.items += 1;
         self.block_items += 1;
-        if self.items > ITEMS_MAX {
-            return Err(FileError::format("", format!("more than {ITEMS_MAX} items")).help("split the file"));
+        if self.items > FILE_ITEMS_MAX {
+            return Err(FileError::malformed("", format!("more than {FILE_ITEMS_MAX} items"))
+                .with_help("split the file"));
         }
         if let Some(name) = item.id_in_file() {
             let full_key_hash = full_hash(name, item, &self.block.id);
@@ -141,15 +147,15 @@ impl FileValidator {
             pushed.map_err(|error| sort_error(&error))?;
         }
         if let Some(error) = &item.error {
-            self.error(&item.end_to_end_id, (**error).clone());
+            self.record_item_error(&item.end_to_end_id, (**error).clone());
         }
         let index = match item.operation {
-            Operation::Transfer => 0,
-            Operation::Disburse => 1,
-            Operation::Repay => 2,
+            ItemOperation::Transfer => 0,
+            ItemOperation::Disburse => 1,
+            ItemOperation::Repay => 2,
         };
         self.action_counts[index] += 1;
-        self.requests_amount_due |= item.amount == DUE;
+        self.requests_amount_due |= item.amount == AMOUNT_DUE_SENTINEL;
         let sum = item.control_sum();
         let overflow = || FileError::of(Reason::AmountInvalid, "", "the sum of the items is too large");
         self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
@@ -166,8 +172,9 @@ impl FileValidator {
             Some(on) => {
                 self.first_on = Some(self.first_on.map_or(on, |first| first.min(on)));
                 self.last_on = self.last_on.max(Some(on));
-                if self.days.len() < DAYS_MAX || self.days.contains_key(&on) {
-                    self.days.entry(on).or_default()[usize::from(item.operation != Operation::Transfer)] += 1;
+                if self.days.len() < COUNTED_DAYS_MAX || self.days.contains_key(&on) {
+                    self.days.entry(on).or_default()
+                        [usize::from(item.operation != ItemOperation::Transfer)] += 1;
                     if item.is_instant {
                         *self.instant_days.entry(on).or_default() += 1;
                     }
@@ -178,7 +185,7 @@ impl FileValidator {
         Ok(())
     }
 
-    fn error(&mut self, id: &str, error: ItemError) {
+    fn record_item_error(&mut self, id: &str, error: ItemError) {
         self.errors += 1;
         if self.listed_errors.len() < LISTED_ERRORS_MAX {
             self.listed_errors.push((self.items, id.to_owned(), error));
@@ -190,7 +197,7 @@ impl FileValidator {
         let verified =
             verify_totals(&location, (self.block.items, self.block_items), (self.block.sum, self.block_sum));
         verified.map_err(|error| self.with_cause(error))?;
-        (self.block_items, self.block_sum) = (0, Sum::default());
+        (self.block_items, self.block_sum) = (0, ControlSum::default());
         Ok(())
     }
 
@@ -201,7 +208,7 @@ impl FileValidator {
         });
         match invalid_amount {
             Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => {
-                error.help(LocalizableMessage::nested(
+                error.with_help(LocalizableMessage::nested(
                     "error-no-item-was-executed",
                     [
                         ("item", position.to_string().into()),
@@ -214,9 +221,9 @@ impl FileValidator {
         }
     }
 
-    fn finish(self, format: Format) -> Result<CheckedFile, FileError> {
+    fn finish(self, format: PaymentFileFormat) -> Result<CheckedFile, FileError> {
         if self.items == 0 {
-            return Err(FileError::format("", message!("error-file-has-no-items")));
+            return Err(FileError::malformed("", message!("error-file-has-no-items")));
         }
         let verified =
             verify_totals("group header", (self.head.items, self.items), (self.head.sum, self.sum));
@@ -258,7 +265,7 @@ fn sort_error(error: &io::Error) -> FileError {
 fn verify_totals(
     location: &str,
     items: (Option<u64>, u64),
-    sum: (Option<Sum>, Sum),
+    sum: (Option<ControlSum>, ControlSum),
 ) -> Result<(), FileError> {
     if let (Some(declared), actual) = items
         && declared != actual

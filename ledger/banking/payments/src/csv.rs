@@ -13,12 +13,12 @@
 
 mod column;
 
-pub(crate) use column::unquoted;
+pub(crate) use column::unwrap_formula_cell;
 
-use crate::item::{Block, FileElement, Format, Item, ItemSource, Sum};
+use crate::item::{ControlSum, FileElement, Item, ItemSource, PaymentBlock, PaymentFileFormat};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rows::{self, FIELDS, FieldRow};
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::values::{AmountSeparators, excerpt};
 use column::ColumnHints;
 use fen_messages::{LocalizableMessage, message};
@@ -48,7 +48,7 @@ type Cells = (u64, [String; FIELDS.len()]);
 /// A reader of CSV payment files. See the module documentation.
 pub struct CsvFile<'a, R> {
     table: Table<R>,
-    rules: &'a Rules,
+    rules: &'a PaymentFileRules,
     /// The column index of each field.
     columns: [Option<usize>; FIELDS.len()],
     /// The default values for empty cells.
@@ -58,7 +58,7 @@ pub struct CsvFile<'a, R> {
     /// Rows that were read ahead.
     lookahead: VecDeque<Cells>,
     /// The sum of the rows so far.
-    sum: Sum,
+    sum: ControlSum,
     next: CsvNext,
 }
 
@@ -68,7 +68,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
     /// # Errors
     /// Returns an error if the header has a duplicate or unknown column, or lacks a column that every item
     /// needs.
-    pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
+    pub fn open(file: R, rules: &'a PaymentFileRules) -> Result<Self, FileError> {
         let byte = |character: char| u8::try_from(character).unwrap_or(b',');
         let names = FIELDS.iter().flat_map(|field| [(*field).to_owned(), field.replace('_', " ")]);
         let table_format = TableConfig {
@@ -81,7 +81,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             ..TableConfig::default()
         };
         let table = Table::open(file, &table_format).map_err(|error| file_error(&error))?;
-        let columns = columns(table.header(), table.header_line().max(1), rules)?;
+        let columns = map_fields_to_columns(table.header(), table.header_line().max(1), rules)?;
         let mut file = Self {
             table,
             rules,
@@ -90,7 +90,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             separators: rules.csv.separators(),
             column_hints: ColumnHints::with_order(rules.csv.dates),
             lookahead: VecDeque::new(),
-            sum: Sum::default(),
+            sum: ControlSum::default(),
             next: CsvNext::Head,
         };
         file.look_ahead()?;
@@ -105,7 +105,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         while self.lookahead.len() < LOOKAHEAD_ROWS
             && let Some(cells) = self.read()?
         {
-            seen.observe(unquoted(&cells.1[amount]));
+            seen.observe(unwrap_formula_cell(&cells.1[amount]));
             self.column_hints.observe(&cells.1);
             self.lookahead.push_back(cells);
         }
@@ -139,13 +139,14 @@ impl<'a, R: Read> CsvFile<'a, R> {
             for ((value, cell), field) in row.iter_mut().zip(&cells).zip(FIELDS) {
                 if !cell.is_empty() {
                     // The id is used verbatim, because it identifies the payment permanently.
-                    *value = if field == "id" { cell } else { unquoted(cell) };
+                    *value = if field == "id" { cell } else { unwrap_formula_cell(cell) };
                 }
             }
             if let Some(error) = self.column_hints.ambiguous_date_error(&cells, line) {
                 return Err(error);
             }
-            let mut item = rows::item(&row, self.rules, self.separators, self.column_hints.order());
+            let mut item =
+                rows::parse_item(&row, self.rules, self.separators, self.column_hints.date_order());
             if let Some(error) = self.column_hints.rounded_number_error(&cells) {
                 item.error = Some(Box::new(error));
             }
@@ -170,7 +171,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         if !is_labelled_total && !id.is_empty() {
             return Ok(false);
         }
-        let total = self.separators.sum(amount).unwrap_or_else(|| item.control_sum());
+        let total = self.separators.parse_control_sum(amount).unwrap_or_else(|| item.control_sum());
         if total == self.sum {
             return Ok(true);
         }
@@ -191,14 +192,14 @@ impl<R: Read> ItemSource for CsvFile<'_, R> {
             }
             CsvNext::Block => {
                 self.next = CsvNext::Rows;
-                Ok(Some(FileElement::Block(Box::<Block>::default())))
+                Ok(Some(FileElement::Block(Box::<PaymentBlock>::default())))
             }
             CsvNext::Rows => self.row(),
         }
     }
 
-    fn format(&self) -> Format {
-        Format::Csv
+    fn format(&self) -> PaymentFileFormat {
+        PaymentFileFormat::Csv
     }
 }
 
@@ -278,7 +279,7 @@ fn unmapped_header_error(
     columns: &[Option<usize>; FIELDS.len()],
     unknown: &[&str],
     line: u64,
-    rules: &Rules,
+    rules: &PaymentFileRules,
 ) -> FileError {
     let is_missing = |field: &&&str| {
         let index = FIELDS.iter().position(|known| known == *field).unwrap_or_default();
@@ -292,7 +293,7 @@ fn unmapped_header_error(
         .filter(|field| !has_loans || !field.ends_with("account"))
         .copied()
         .collect();
-    let error = FileError::format(message!("error-line", line), header_message(&missing, unknown));
+    let error = FileError::malformed(message!("error-line", line), header_error_message(&missing, unknown));
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let (mut mappings, mut remaining) = (Vec::new(), missing);
     let mut ignored: Vec<&str> = unknown.to_vec();
@@ -341,11 +342,11 @@ fn unmapped_header_error(
         template.push(format!("[csv.columns]{}", mappings.concat()));
     }
     let rules = template.join("\n\n");
-    error.help(message!("error-rules-define-values-common-to-all-items", rules))
+    error.with_help(message!("error-rules-define-values-common-to-all-items", rules))
 }
 
 /// Describes the fields that have no column and the columns that are not fields.
-fn header_message(missing: &[&str], unknown: &[&str]) -> LocalizableMessage {
+fn header_error_message(missing: &[&str], unknown: &[&str]) -> LocalizableMessage {
     let fields = missing.iter().map(|field| format!("'{field}'")).collect::<Vec<_>>().join(", ");
     let columns =
         unknown.iter().take(10).map(|name| format!("'{}'", excerpt(name))).collect::<Vec<_>>().join(", ");
@@ -359,7 +360,11 @@ fn header_message(missing: &[&str], unknown: &[&str]) -> LocalizableMessage {
 }
 
 /// Maps each field to its column index.
-fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>; FIELDS.len()], FileError> {
+fn map_fields_to_columns(
+    header: &[String],
+    line: u64,
+    rules: &PaymentFileRules,
+) -> Result<[Option<usize>; FIELDS.len()], FileError> {
     let mut columns = [None; FIELDS.len()];
     let mut unknown: Vec<&str> = Vec::new();
     for (index, name) in header.iter().enumerate() {
@@ -373,16 +378,16 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
         if name.is_empty() || (mapped.is_none() && is_ignored()) {
             continue;
         }
-        let Some(field) = rows::field(mapped.unwrap_or(name)) else {
+        let Some(field) = rows::field_index(mapped.unwrap_or(name)) else {
             unknown.push(name);
             continue;
         };
         if columns[field].replace(index).is_some() {
-            return Err(FileError::format(
+            return Err(FileError::malformed(
                 message!("error-line", line),
                 message!("error-column-appears-twice", column = FIELDS[field]),
             )
-            .help(
+            .with_help(
                 "remove one of the two columns, or rename it and list the new name under csv.ignore \
                      in the rules",
             ));
@@ -406,7 +411,7 @@ fn file_error(error: &TableError) -> FileError {
         | TableError::Truncated { .. }
         | TableError::TooLong { .. }
         | TableError::Unreadable { .. } => {
-            FileError::format(message!("error-line", line = error.line()), error.message())
+            FileError::malformed(message!("error-line", line = error.line()), error.message())
         }
     }
 }
@@ -414,10 +419,12 @@ fn file_error(error: &TableError) -> FileError {
 /// Builds the error for a file whose encoding differs from the one used to read it.
 pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
     let (line, likely) = (error.line, error.likely);
-    let file_error = FileError::format(message!("error-line", line), TableError::Encoding(*error).message());
+    let file_error =
+        FileError::malformed(message!("error-line", line), TableError::Encoding(*error).message());
     if likely == TextEncoding::UTF_8 {
-        return file_error.help(message!("error-save-file-as-utf-8"));
+        return file_error.with_help(message!("error-save-file-as-utf-8"));
     }
     let label = likely.name().to_ascii_lowercase();
-    file_error.help(format!("set it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
+    file_error
+        .with_help(format!("set it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
 }

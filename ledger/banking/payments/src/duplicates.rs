@@ -8,24 +8,24 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 
 /// The number of hashes in a run (one megabyte). A payment file with fewer items writes no run to disk.
-const RUN_HASHES: usize = 1 << 17;
+const HASHES_PER_RUN: usize = 1 << 17;
 
 /// The number of hashes read from a run at a time during the merge.
-const BLOCK_HASHES: usize = 512;
+const HASHES_PER_READ: usize = 512;
 
 /// A duplicate detector for hashes, based on an external merge sort.
 #[derive(Default)]
 pub(crate) struct DuplicateDetector {
     run: Vec<u64>,
     file: Option<File>,
-    /// The number of runs in the file. Each has [`RUN_HASHES`] hashes.
+    /// The number of runs in the file. Each has [`HASHES_PER_RUN`] hashes.
     runs: u64,
 }
 
 impl DuplicateDetector {
     pub(crate) fn push(&mut self, hash: u64) -> io::Result<()> {
         self.run.push(hash);
-        if self.run.len() < RUN_HASHES {
+        if self.run.len() < HASHES_PER_RUN {
             return Ok(());
         }
         self.run.sort_unstable();
@@ -75,7 +75,7 @@ struct SortedRun<'a> {
 
 impl<'a> SortedRun<'a> {
     fn of(file: &'a File, run: u64) -> Self {
-        let bytes = RUN_HASHES as u64 * 8;
+        let bytes = HASHES_PER_RUN as u64 * 8;
         Self { file: Some(file), block: Vec::new(), next: 0, offset: run * bytes, end: (run + 1) * bytes }
     }
 
@@ -83,7 +83,7 @@ impl<'a> SortedRun<'a> {
         if self.next == self.block.len()
             && let Some(file) = self.file.filter(|_| self.offset < self.end)
         {
-            let mut bytes = [0; BLOCK_HASHES * 8];
+            let mut bytes = [0; HASHES_PER_READ * 8];
             file.read_exact_at(&mut bytes, self.offset)?;
             self.offset += bytes.len() as u64;
             self.block.clear();
@@ -103,7 +103,7 @@ mod tests {
 
     #[test]
     fn duplicates_are_found_across_runs() {
-        for count in [0, 5, RUN_HASHES as u64, 3 * RUN_HASHES as u64 + 5] {
+        for count in [0, 5, HASHES_PER_RUN as u64, 3 * HASHES_PER_RUN as u64 + 5] {
             let mut hashes = DuplicateDetector::default();
             // Push each hash once in shuffled order, then repeat a few.
             for number in 0..count {

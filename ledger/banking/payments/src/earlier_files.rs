@@ -2,9 +2,9 @@
 //! of each.
 
 use crate::file_store::{FileStore, FileStoreError, StoredFile, has_outcomes, io_error_at};
-use crate::item_outcomes::Spool;
+use crate::item_outcomes::OutcomeFile;
 use crate::outcome::{ItemStatus, Outcome};
-use crate::payment_index::{IndexRuns, build, runs};
+use crate::payment_index::{IndexRunReader, build, open_index_runs};
 use crate::reason::{FileError, Reason};
 use fen_book::payment_files::{BatchEntry, BatchState};
 use std::io::Read;
@@ -12,28 +12,32 @@ use std::io::Read;
 impl FileStore {
     /// Returns the outcomes of the items of a file stored here, or `None` if the file was processed from
     /// another location.
-    pub(crate) fn outcomes(&self, entry: &BatchEntry) -> Result<Option<Spool>, FileStoreError> {
+    pub(crate) fn outcomes(&self, entry: &BatchEntry) -> Result<Option<OutcomeFile>, FileStoreError> {
         let directory = self.directory_of(entry.file.key, &entry.file.content);
         let is_known = entry.state != BatchState::Done || has_outcomes(&directory, entry)?;
-        if is_known { self.find(entry)?.spool().map(Some) } else { Ok(None) }
+        if is_known { self.find(entry)?.open_outcomes().map(Some) } else { Ok(None) }
     }
 
     /// Returns the index of a file's payments, and builds it if it is missing.
-    pub(crate) fn index(&self, entry: &BatchEntry) -> Result<IndexRuns<impl Read + use<>>, FileStoreError> {
+    pub(crate) fn index(
+        &self,
+        entry: &BatchEntry,
+    ) -> Result<IndexRunReader<impl Read + use<>>, FileStoreError> {
         let directory = self.directory_of(entry.file.key, &entry.file.content);
-        if let Some(runs) = runs(&directory) {
+        if let Some(runs) = open_index_runs(&directory) {
             return Ok(runs);
         }
         self.find(entry)?.build_index()?;
-        let unreadable_index =
-            || FileError::format(directory.display().to_string(), "the index of its payments cannot be read");
-        Ok(runs(&directory).ok_or_else(unreadable_index)?)
+        let unreadable_index = || {
+            FileError::malformed(directory.display().to_string(), "the index of its payments cannot be read")
+        };
+        Ok(open_index_runs(&directory).ok_or_else(unreadable_index)?)
     }
 }
 
 impl StoredFile {
     fn build_index(&self) -> Result<(), FileStoreError> {
-        Ok(build(&self.directory, self.source()?)?)
+        Ok(build(&self.directory, self.open_items()?)?)
     }
 
     /// Returns the number of items that were rejected because an earlier file had already paid them.
@@ -41,7 +45,7 @@ impl StoredFile {
     /// # Errors
     /// Returns an error if the outcomes cannot be read.
     pub fn count_duplicates(&self, items: u64) -> Result<u64, FileStoreError> {
-        let (mut spool, path) = (self.spool()?, self.directory.join("outcomes"));
+        let (mut spool, path) = (self.open_outcomes()?, self.directory.join("outcomes"));
         let mut count = 0;
         for position in 0..items {
             let outcome = spool.get(position).map_err(io_error_at(&path))?;
@@ -56,7 +60,7 @@ impl StoredFile {
     /// # Errors
     /// Returns an error if the outcomes cannot be written.
     pub fn reject_duplicates(&self, positions: &[u64]) -> Result<(), FileStoreError> {
-        let (mut spool, path) = (self.spool()?, self.directory.join("outcomes"));
+        let (mut spool, path) = (self.open_outcomes()?, self.directory.join("outcomes"));
         let outcome = Outcome::rejected(Reason::Duplicate);
         let mut updates = Vec::new();
         for position in positions {

@@ -8,7 +8,7 @@
 //! **Invariants.** The key itself is never written here. Plaintext files remain readable. New files are
 //! encrypted once a key is set, and [`encrypt_all`] encrypts the existing ones.
 
-use crate::paced_write::Stream;
+use crate::paced_write::SequentialFileWriter;
 use fen_encryption::chunked::OwnedReader;
 use fen_encryption::{EncryptedWriter, FileContent, Keys};
 use serde::Deserialize;
@@ -21,10 +21,10 @@ use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The file that names the key source.
-const SETTINGS: &str = "encryption.toml";
+const KEY_SETTINGS_FILE: &str = "encryption.toml";
 
 /// The directory of files that were uploaded but not yet submitted.
-pub(crate) const UPLOADS: &str = "uploads";
+pub(crate) const UPLOADS_DIR: &str = "uploads";
 
 /// The parts of a payment file's directory that are encrypted.
 const ENCRYPTED_PARTS: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
@@ -41,7 +41,7 @@ pub enum KeySource {
 
 impl KeySource {
     /// Formats the source as the contents of the settings file.
-    fn settings(&self) -> String {
+    fn to_settings_text(&self) -> String {
         let (name, value) = match self {
             Self::Key(file) => ("key", file.display().to_string()),
             Self::KeyCommand(command) => ("key_command", command.clone()),
@@ -64,8 +64,8 @@ static KEY_CACHE: Mutex<Option<HashMap<String, Arc<Keys>>>> = Mutex::new(None);
 
 /// Returns the keys for the payment files in a directory, or `None` if they are not encrypted. `fresh`
 /// bypasses the cache and reads the keys again.
-fn keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
-    let settings = match fs::read_to_string(files.join(SETTINGS)) {
+fn load_keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
+    let settings = match fs::read_to_string(files.join(KEY_SETTINGS_FILE)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         read => read?,
     };
@@ -75,7 +75,7 @@ fn keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
         return Ok(Some(keys.clone()));
     }
     let source = fen_tabular::from_toml::<KeySource>(&settings);
-    let source = source.map_err(|error| io::Error::other(format!("{SETTINGS}: {error}")))?;
+    let source = source.map_err(|error| io::Error::other(format!("{KEY_SETTINGS_FILE}: {error}")))?;
     let keys = source.read()?;
     cache.insert(settings, keys.clone());
     Ok(Some(keys))
@@ -89,11 +89,11 @@ fn root_directory(part: &Path) -> &Path {
 /// Opens a part of a payment file, whether or not it is encrypted.
 pub(crate) fn open(path: &Path) -> io::Result<FileContent> {
     // The key may have been rotated since it was cached.
-    FileContent::open(path, || keys(root_directory(path), false)).or_else(|error| {
+    FileContent::open(path, || load_keys(root_directory(path), false)).or_else(|error| {
         if error.kind() == io::ErrorKind::NotFound {
             return Err(error);
         }
-        FileContent::open(path, || keys(root_directory(path), true))
+        FileContent::open(path, || load_keys(root_directory(path), true))
     })
 }
 
@@ -105,15 +105,15 @@ pub(crate) fn read(path: &Path) -> io::Result<OwnedReader> {
 /// A writer for a new part of a payment file. Clones write to the same part.
 #[derive(Clone)]
 pub(crate) struct PaymentFilePart {
-    stream: Stream,
-    encryptor: Option<Rc<RefCell<Option<EncryptedWriter<Stream>>>>>,
+    stream: SequentialFileWriter,
+    encryptor: Option<Rc<RefCell<Option<EncryptedWriter<SequentialFileWriter>>>>>,
 }
 
 impl PaymentFilePart {
     /// Creates the part, encrypted if the directory has encryption enabled.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        let keys = keys(root_directory(path), false)?;
-        let stream = Stream::new(File::create(path)?);
+        let keys = load_keys(root_directory(path), false)?;
+        let stream = SequentialFileWriter::new(File::create(path)?);
         let encryptor = keys.map(|keys| EncryptedWriter::new(stream.clone(), keys)).transpose()?;
         Ok(Self { stream, encryptor: encryptor.map(|writer| Rc::new(RefCell::new(Some(writer)))) })
     }
@@ -162,7 +162,7 @@ pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
     use std::os::unix::fs::FileExt as _;
     let file = File::options().read(true).write(true).open(path)?;
     if fen_encryption::chunked::is_encrypted(&file)? {
-        let keys = keys(root_directory(path), false)?;
+        let keys = load_keys(root_directory(path), false)?;
         let keys = keys.ok_or_else(|| io::Error::other("the file is encrypted, but no key is configured"))?;
         return rewrite(path, keys, (offset, size));
     }
@@ -179,13 +179,13 @@ pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
 pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
     let keys = source.read()?;
     fs::create_dir_all(files)?;
-    let temp_path = files.join(format!("{SETTINGS}.draft"));
+    let temp_path = files.join(format!("{KEY_SETTINGS_FILE}.draft"));
     let mut file = File::create(&temp_path)?;
-    file.write_all(source.settings().as_bytes()).and_then(|()| file.sync_all())?;
-    fs::rename(&temp_path, files.join(SETTINGS))?;
-    let _refreshed = self::keys(files, true)?;
+    file.write_all(source.to_settings_text().as_bytes()).and_then(|()| file.sync_all())?;
+    fs::rename(&temp_path, files.join(KEY_SETTINGS_FILE))?;
+    let _refreshed = self::load_keys(files, true)?;
     // A user who is still reviewing one of these uploads has to upload it again.
-    match fs::remove_dir_all(files.join(UPLOADS)) {
+    match fs::remove_dir_all(files.join(UPLOADS_DIR)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }

@@ -8,7 +8,7 @@
 
 use crate::format;
 use crate::frame::{FrameReader, FrameWriter};
-use crate::item::{FileElement, Format, ItemSource};
+use crate::item::{FileElement, ItemSource, PaymentFileFormat};
 use crate::reason::{FileError, Reason};
 use crate::texts::RecordWriter;
 use std::io::{Read, Write};
@@ -32,7 +32,7 @@ pub(crate) struct ExtractWriter<S, W: Write> {
 impl<S: ItemSource, W: Write> ExtractWriter<S, W> {
     pub(crate) fn new(source: S, mut out: W, texts: W) -> Self {
         let texts = RecordWriter::new(texts);
-        let write_failed = out.write_all(&format::EXTRACT.header()).is_err();
+        let write_failed = out.write_all(&format::EXTRACT_FORMAT.header()).is_err();
         Self { source, out, texts, frame: Vec::with_capacity(FRAME_BYTES * 2), write_failed }
     }
 
@@ -66,18 +66,18 @@ impl<S: ItemSource, W: Write> ItemSource for ExtractWriter<S, W> {
         Ok(record)
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
 }
 
 /// A source that reads an extract and falls back to the original file if the extract is truncated.
-pub(crate) struct Extract<'a, R> {
+pub(crate) struct ExtractReader<'a, R> {
     reader: R,
     frame: Vec<u8>,
     /// The offset of the next record in the frame.
     offset: usize,
-    format: Format,
+    format: PaymentFileFormat,
     /// Whether the start of the extract has been read.
     has_started: bool,
     /// The number of records read.
@@ -91,14 +91,14 @@ pub(crate) struct Extract<'a, R> {
     clippy::option_option,
     reason = "the outer `None` means an invalid extract, the inner `None` means the end of the records"
 )]
-impl<'a, R: Read> Extract<'a, R> {
+impl<'a, R: Read> ExtractReader<'a, R> {
     /// Creates a reader. `open` opens the original file.
     pub(crate) fn new(
         reader: R,
         open: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a,
     ) -> Self {
         let open = Box::new(open);
-        let (frame, format) = (Vec::new(), Format::Csv);
+        let (frame, format) = (Vec::new(), PaymentFileFormat::Csv);
         Self { reader, frame, offset: 0, format, has_started: false, count: 0, open, file: None }
     }
 
@@ -107,9 +107,9 @@ impl<'a, R: Read> Extract<'a, R> {
         if self.offset == self.frame.len() {
             let mut head = [0; 8];
             self.reader.read_exact(&mut head).ok()?;
-            if !std::mem::replace(&mut self.has_started, true) && format::EXTRACT.has_header(head) {
+            if !std::mem::replace(&mut self.has_started, true) && format::EXTRACT_FORMAT.has_header(head) {
                 self.reader.read_exact(&mut head).ok()?;
-                if !format::EXTRACT.is_current(head) {
+                if !format::EXTRACT_FORMAT.is_current(head) {
                     return None;
                 }
                 self.reader.read_exact(&mut head).ok()?;
@@ -142,7 +142,7 @@ impl<'a, R: Read> Extract<'a, R> {
     }
 }
 
-impl<R: Read> ItemSource for Extract<'_, R> {
+impl<R: Read> ItemSource for ExtractReader<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         if self.file.is_none() {
             if let Some(record) = self.read() {
@@ -154,7 +154,7 @@ impl<R: Read> ItemSource for Extract<'_, R> {
         self.file.as_mut().map_or(Ok(None), ItemSource::next_element)
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.file.as_ref().map_or(self.format, ItemSource::format)
     }
 }
@@ -163,7 +163,7 @@ impl<R: Read> ItemSource for Extract<'_, R> {
 mod tests {
     use super::*;
     use crate::open::open;
-    use crate::rules::Rules;
+    use crate::rules::PaymentFileRules;
 
     const FILE: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
                         a,transfer,1,2,,10.50,CNY,,,,\n\
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn extract_matches_file_despite_truncation_or_corruption() {
-        let rules = Rules::default();
+        let rules = PaymentFileRules::default();
         let reopen = || open(FILE.as_bytes(), &rules);
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
         let mut writer = ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts);
@@ -188,17 +188,17 @@ mod tests {
         let never_open = || -> Result<Box<dyn ItemSource>, FileError> {
             panic!("a complete extract must not need the original file")
         };
-        assert_eq!(read_all(Extract::new(bytes.as_slice(), never_open)), expected);
+        assert_eq!(read_all(ExtractReader::new(bytes.as_slice(), never_open)), expected);
         let headerless = &bytes[format::HEADER_BYTES..];
-        assert_eq!(read_all(Extract::new(headerless, never_open)), expected);
+        assert_eq!(read_all(ExtractReader::new(headerless, never_open)), expected);
         for end in 0..bytes.len() {
-            assert_eq!(read_all(Extract::new(&bytes[..end], reopen)), expected, "truncated at {end}");
+            assert_eq!(read_all(ExtractReader::new(&bytes[..end], reopen)), expected, "truncated at {end}");
         }
         for offset in 0..bytes.len() {
             let mut corrupted = bytes.clone();
             corrupted[offset] ^= 0x10;
             assert_eq!(
-                read_all(Extract::new(corrupted.as_slice(), reopen)),
+                read_all(ExtractReader::new(corrupted.as_slice(), reopen)),
                 expected,
                 "corrupted at {offset}"
             );
@@ -207,7 +207,7 @@ mod tests {
 
     #[test]
     fn reading_falls_back_to_file_when_a_later_frame_is_missing() {
-        let rules = Rules::default();
+        let rules = PaymentFileRules::default();
         let file = (0..3_000)
             .fold("id,act,debit_account,credit_account,amount,currency\n".to_owned(), |file, item| {
                 file + &format!("T-{item},transfer,1,2,0.01,CNY\n")
@@ -216,6 +216,6 @@ mod tests {
         let (mut bytes, mut texts) = (Vec::new(), Vec::new());
         let expected = read_all(ExtractWriter::new(reopen().unwrap(), &mut bytes, &mut texts));
         assert!(bytes.len() > FRAME_BYTES && expected.len() == 3_002);
-        assert_eq!(read_all(Extract::new(&bytes[..bytes.len() - 9], reopen)), expected);
+        assert_eq!(read_all(ExtractReader::new(&bytes[..bytes.len() - 9], reopen)), expected);
     }
 }

@@ -13,11 +13,11 @@ pub use inspection::{content_of_new, inspect};
 
 use crate::booking_dates::LateArrival;
 use crate::ids::FileIds;
-use crate::item::{Item, Sum};
+use crate::item::{ControlSum, Item};
 use crate::item_outcomes::RECORD_BYTES;
 use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
 use crate::reason::FileError;
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::run::RunError;
 use crate::texts::{self, RegistrationSummary, RemittanceStore, TextNodes, erase_on_nodes};
 use data_encoding::HEXLOWER;
@@ -55,7 +55,7 @@ pub struct FileStore {
 pub struct StoredFile {
     pub(crate) directory: PathBuf,
     /// The rules that the file was accepted under.
-    pub rules: Rules,
+    pub rules: PaymentFileRules,
     /// Derives the ids of the file's items.
     pub(crate) ids: FileIds,
 }
@@ -117,7 +117,7 @@ impl FileStore {
         &self,
         books: &B,
         path: &Path,
-        (rules, rules_text): (&Rules, &str),
+        (rules, rules_text): (&PaymentFileRules, &str),
         submission: &Submission<'_>,
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<FileInspection, FileStoreError> {
@@ -178,7 +178,7 @@ impl FileStore {
     }
 
     /// Returns a path in the store for a file that is still being written.
-    pub(crate) fn draft(&self, name: &str) -> Result<PathBuf, FileStoreError> {
+    pub(crate) fn draft_path(&self, name: &str) -> Result<PathBuf, FileStoreError> {
         fs::create_dir_all(&self.directory).map_err(io_error_at(&self.directory))?;
         Ok(self.directory.join(name))
     }
@@ -187,7 +187,7 @@ impl FileStore {
     /// not accept them.
     ///
     /// # Errors
-    /// Same as [`StoredFile::replicate`].
+    /// Same as [`StoredFile::replicate_remittance_texts`].
     pub fn replicate_instruction_texts(
         &self,
         given: &RegistrationSummary,
@@ -213,14 +213,14 @@ impl FileStore {
         for (key, directory) in self.directories().filter(|(key, _)| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
             existed |=
-                texts::erase(&directory, names, names.item(&item, 0)).map_err(io_error_at(&directory))?;
+                texts::erase(&directory, names, names.item_id(&item, 0)).map_err(io_error_at(&directory))?;
         }
         let Some(nodes) = nodes else { return Ok((missing, existed)) };
         let keys = nodes.keys(false).map_err(LedgerError::from)?;
         for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
             let (unreachable_nodes, existed_on_nodes) =
-                erase_on_nodes(nodes, names, Some(names.item(&item, 0)))?;
+                erase_on_nodes(nodes, names, Some(names.item_id(&item, 0)))?;
             missing.extend(unreachable_nodes);
             existed |= existed_on_nodes;
         }
@@ -262,8 +262,8 @@ impl FileStore {
         let directory = self.directory_of(file.key, &file.content);
         let path = directory.join("rules.toml");
         let text = fs::read_to_string(&path).map_err(io_error_at(&path))?;
-        let rules =
-            Rules::parse(&text).map_err(|message| FileError::format(path.display().to_string(), message))?;
+        let rules = PaymentFileRules::parse(&text)
+            .map_err(|message| FileError::malformed(path.display().to_string(), message))?;
         Ok(StoredFile { directory, rules, ids: FileIds::from_key(file.key) })
     }
 
@@ -291,21 +291,21 @@ pub(crate) fn has_outcomes(directory: &Path, entry: &BatchEntry) -> Result<bool,
 ///
 /// # Errors
 /// Returns an error if no node is reachable.
-pub fn erase_everywhere(
+pub fn erase_texts_on_all_nodes(
     nodes: &Arc<dyn TextNodes>,
     entry: &BatchEntry,
     item: Option<&Item>,
 ) -> Result<(Vec<String>, bool), LedgerError> {
     let names = FileIds::from_key(entry.file.key);
-    erase_on_nodes(nodes, names, item.map(|item| names.item(item, 0)))
+    erase_on_nodes(nodes, names, item.map(|item| names.item_id(item, 0)))
 }
 
 /// Formats a file's registry sum in major units. The registry stores minor units for a single currency and a
 /// control sum for several.
 pub fn format_sum(file: &BatchFile, sum: Amount) -> String {
     if file.ledger.is_zero() {
-        Sum(sum.get()).to_string()
+        ControlSum(sum.get()).to_string()
     } else {
-        crate::values::money(sum.get(), file.ledger.get())
+        crate::values::format_money(sum.get(), file.ledger.get())
     }
 }

@@ -5,7 +5,7 @@
 //! record is stored at its own offset ([`crate::spool`]).
 
 /// The format of one kind of store.
-pub(crate) struct Format {
+pub(crate) struct StoreFormat {
     magic: [u8; 8],
     /// The version that this release writes.
     pub(crate) version: u32,
@@ -14,11 +14,11 @@ pub(crate) struct Format {
 /// The size of the header in bytes.
 pub(crate) const HEADER_BYTES: usize = 16;
 
-pub(crate) const EXTRACT: Format = Format { magic: *b"FENEXTRA", version: 2 };
-pub(crate) const TEXTS: Format = Format { magic: *b"FENTEXTS", version: 1 };
-pub(crate) const PAYMENTS: Format = Format { magic: *b"FENPAYED", version: 2 };
+pub(crate) const EXTRACT_FORMAT: StoreFormat = StoreFormat { magic: *b"FENEXTRA", version: 2 };
+pub(crate) const TEXT_STORE_FORMAT: StoreFormat = StoreFormat { magic: *b"FENTEXTS", version: 1 };
+pub(crate) const PAYMENT_INDEX_FORMAT: StoreFormat = StoreFormat { magic: *b"FENPAYED", version: 2 };
 
-impl Format {
+impl StoreFormat {
     /// Returns the header: magic, version and 4 zero bytes.
     pub(crate) fn header(&self) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
@@ -44,11 +44,11 @@ mod tests {
     use crate::extract::ExtractWriter;
     use crate::ids::FileIds;
     use crate::item::ItemSource as _;
-    use crate::item_outcomes::Spool;
+    use crate::item_outcomes::OutcomeFile;
     use crate::open::open;
     use crate::outcome::{ItemStatus, Outcome};
     use crate::reason::Reason;
-    use crate::rules::Rules;
+    use crate::rules::PaymentFileRules;
     use crate::texts;
     use fen_book::{CreateTransferStatus, Timestamp};
 
@@ -62,16 +62,16 @@ mod tests {
     fn store_encodings_are_stable_per_version() {
         let dir = tempfile::tempdir().unwrap();
         let [written, index] = texts::FILE_NAMES.map(|name| dir.path().join(name));
-        let (mut extract, mut payer_texts, rules) = (Vec::new(), Vec::new(), Rules::default());
+        let (mut extract, mut payer_texts, rules) = (Vec::new(), Vec::new(), PaymentFileRules::default());
         let mut source =
             ExtractWriter::new(open(FILE.as_bytes(), &rules).unwrap(), &mut extract, &mut payer_texts);
         while source.next_element().unwrap().is_some() {}
         source.finish().unwrap();
         std::fs::write(&written, payer_texts).unwrap();
-        texts::index(dir.path(), FileIds::new("bank", "M-1")).unwrap();
+        texts::build_text_index(dir.path(), FileIds::new("bank", "M-1")).unwrap();
 
         let outcomes = dir.path().join("outcomes");
-        let mut spool = Spool::open(&outcomes).unwrap();
+        let mut spool = OutcomeFile::open(&outcomes).unwrap();
         let outcome =
             |status, moved| Outcome { status, timestamp: Timestamp::new(1_780_000_000_000_000_000), moved };
         let item_outcomes = [
@@ -87,10 +87,10 @@ mod tests {
         let check_format = |store: &str, version: u32, parts: &[&[u8]]| {
             fen_kept::formats::assert_unchanged(&format!("payment-{store} {version}"), parts);
         };
-        check_format("extract", EXTRACT.version, &[&extract]);
+        check_format("extract", EXTRACT_FORMAT.version, &[&extract]);
         // The first release wrote the same encoding without a header.
         check_format("extract", 1, &[&extract[HEADER_BYTES..]]);
-        check_format("texts", TEXTS.version, &[&read(&written), &read(&index)]);
+        check_format("texts", TEXT_STORE_FORMAT.version, &[&read(&written), &read(&index)]);
         check_format("outcomes", 0, &[&read(&outcomes)]);
     }
 }

@@ -1,45 +1,47 @@
 //! Binary encoding of payment file records, as used by the extract and the text store.
 
-use crate::item::{Block, FileElement, FileHeader, Format, Item, Operation, Party, Sum};
+use crate::item::{
+    ControlSum, FileElement, FileHeader, Item, ItemOperation, Party, PaymentBlock, PaymentFileFormat,
+};
 use crate::reason::{ItemError, Reason};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::payment_files::Acceptance;
 use fen_terms::{Day, Percent, Rate, RateBasis};
 
-const HEAD: u8 = 1;
-const BLOCK: u8 = 2;
-const ITEM: u8 = 3;
-const END: u8 = 4;
+const TAG_HEADER: u8 = 1;
+const TAG_BLOCK: u8 = 2;
+const TAG_ITEM: u8 = 3;
+const TAG_END: u8 = 4;
 
 /// The index is the format's number in extracts, so append new formats at the end.
-const FORMATS: [Format; 8] = [
-    Format::CreditTransfer(9),
-    Format::CreditTransfer(11),
-    Format::DirectDebit(8),
-    Format::DirectDebit(10),
-    Format::Csv,
-    Format::Ndjson,
-    Format::CreditTransfer(3),
-    Format::DirectDebit(2),
+const FORMATS: [PaymentFileFormat; 8] = [
+    PaymentFileFormat::CreditTransfer(9),
+    PaymentFileFormat::CreditTransfer(11),
+    PaymentFileFormat::DirectDebit(8),
+    PaymentFileFormat::DirectDebit(10),
+    PaymentFileFormat::Csv,
+    PaymentFileFormat::Ndjson,
+    PaymentFileFormat::CreditTransfer(3),
+    PaymentFileFormat::DirectDebit(2),
 ];
 
 /// The operations, and whether they are instant. A release that does not know an index reads the original file.
-const OPERATIONS: [(Operation, bool); 4] = [
-    (Operation::Transfer, false),
-    (Operation::Disburse, false),
-    (Operation::Repay, false),
-    (Operation::Transfer, true),
+const OPERATIONS: [(ItemOperation, bool); 4] = [
+    (ItemOperation::Transfer, false),
+    (ItemOperation::Disburse, false),
+    (ItemOperation::Repay, false),
+    (ItemOperation::Transfer, true),
 ];
 
 /// Encodes records. Numbers are prefixed with their byte count and strings with their length.
 pub(crate) struct FrameWriter<'a>(pub(crate) &'a mut Vec<u8>);
 
 impl FrameWriter<'_> {
-    pub(crate) fn record(&mut self, record: Option<&FileElement>, format: Format) {
+    pub(crate) fn record(&mut self, record: Option<&FileElement>, format: PaymentFileFormat) {
         match record {
-            None => self.0.push(END),
+            None => self.0.push(TAG_END),
             Some(FileElement::Header(head)) => {
-                self.0.push(HEAD);
+                self.0.push(TAG_HEADER);
                 self.size(FORMATS.iter().position(|candidate| *candidate == format).unwrap_or_default());
                 for text in [&head.message_id, &head.initiator, &head.created] {
                     self.text(text);
@@ -49,13 +51,13 @@ impl FrameWriter<'_> {
                 self.0.push(u8::from(head.acceptance != Acceptance::Items));
             }
             Some(FileElement::Block(block)) => {
-                self.0.push(BLOCK);
+                self.0.push(TAG_BLOCK);
                 self.text(&block.id);
                 self.optional(block.items.map(u128::from));
                 self.optional(block.sum.map(|sum| sum.0));
             }
             Some(FileElement::Item(item)) => {
-                self.0.push(ITEM);
+                self.0.push(TAG_ITEM);
                 self.item(item);
             }
         }
@@ -129,27 +131,27 @@ pub(crate) struct FrameReader<'a>(pub(crate) &'a [u8]);
     reason = "the outer `None` means malformed input; the inner option is the decoded value"
 )]
 impl<'a> FrameReader<'a> {
-    pub(crate) fn record(&mut self, format: &mut Format) -> Option<Option<FileElement>> {
+    pub(crate) fn record(&mut self, format: &mut PaymentFileFormat) -> Option<Option<FileElement>> {
         Some(Some(match self.byte()? {
-            HEAD => {
+            TAG_HEADER => {
                 *format = *FORMATS.get(self.size()?)?;
                 FileElement::Header(Box::new(FileHeader {
                     message_id: self.text()?,
                     initiator: self.text()?,
                     created: self.text()?,
                     items: self.optional()?,
-                    sum: self.optional()?.map(Sum),
+                    sum: self.optional()?.map(ControlSum),
                     acceptance: if self.flag()? { Acceptance::Whole } else { Acceptance::Items },
                 }))
             }
-            BLOCK => FileElement::Block(Box::new(Block {
+            TAG_BLOCK => FileElement::Block(Box::new(PaymentBlock {
                 id: self.text()?,
                 items: self.optional()?,
-                sum: self.optional()?.map(Sum),
+                sum: self.optional()?.map(ControlSum),
                 party: Party::default(),
             })),
-            ITEM => FileElement::Item(self.item()?),
-            END => return Some(None),
+            TAG_ITEM => FileElement::Item(self.item()?),
+            TAG_END => return Some(None),
             _ => return None,
         }))
     }
@@ -174,7 +176,7 @@ impl<'a> FrameReader<'a> {
         };
         if self.flag()? {
             item.error = Some(Box::new(self.error()?));
-            item.declared_amount = Sum(self.number()?);
+            item.declared_amount = ControlSum(self.number()?);
         }
         Some(item)
     }

@@ -10,7 +10,7 @@ use crate::item::Item;
 use fen_book::{Transfer, TransferId};
 use uuid::Uuid;
 
-const FILES: Uuid = Uuid::from_u128(0x2f57_8a1c_54d3_5b0e_8c61_f3f9_0d4e_77a2);
+const FILE_KEY_NAMESPACE: Uuid = Uuid::from_u128(0x2f57_8a1c_54d3_5b0e_8c61_f3f9_0d4e_77a2);
 
 /// Derives the identifiers of one file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -25,7 +25,7 @@ impl FileIds {
         name.extend_from_slice(initiator.as_bytes());
         name.push(0);
         name.extend_from_slice(message_id.as_bytes());
-        Self { key: Uuid::new_v5(&FILES, &name) }
+        Self { key: Uuid::new_v5(&FILE_KEY_NAMESPACE, &name) }
     }
 
     /// Creates the identifiers for a file with a known key.
@@ -39,7 +39,7 @@ impl FileIds {
     }
 
     /// Returns an item's id in the ledger.
-    pub fn item(&self, item: &Item, position: u64) -> u128 {
+    pub fn item_id(&self, item: &Item, position: u64) -> u128 {
         let name = match (item.id_in_file(), &item.disambiguator) {
             (Some(name), None) => return Uuid::new_v5(&self.key, name.as_bytes()).as_u128(),
             (Some(name), Some(discriminator)) => format!("{name}\0{discriminator}"),
@@ -49,13 +49,13 @@ impl FileIds {
     }
 
     /// Derives an id from an item's id: for its loan, its hold or a further attempt.
-    pub fn derived(item: u128, purpose: &str) -> u128 {
+    pub fn derive_id(item: u128, purpose: &str) -> u128 {
         Uuid::new_v5(&Uuid::from_u128(item), purpose.as_bytes()).as_u128()
     }
 }
 
 /// Returns the id of the payment that reverses `payment`. The id is deterministic, so reversal is idempotent.
-pub fn reversal(payment: u128) -> u128 {
+pub fn derive_reversal_id(payment: u128) -> u128 {
     fen_book::reversal::reversal_id(TransferId::new(payment)).get()
 }
 
@@ -73,10 +73,10 @@ mod tests {
         let ids = [FileIds::new("a", "bc"), FileIds::new("ab", "c"), FileIds::new("", "abc")];
         assert!(ids[0] != ids[1] && ids[1] != ids[2] && ids[0] != ids[2]);
         let item = |id: &str| Item { end_to_end_id: id.to_owned(), ..Item::default() };
-        assert_eq!(ids[0].item(&item("x"), 1), ids[0].item(&item("x"), 2));
-        assert_ne!(ids[0].item(&item("x"), 1), ids[1].item(&item("x"), 1));
+        assert_eq!(ids[0].item_id(&item("x"), 1), ids[0].item_id(&item("x"), 2));
+        assert_ne!(ids[0].item_id(&item("x"), 1), ids[1].item_id(&item("x"), 1));
         let unnamed = item("NOTPROVIDED");
-        assert_ne!(ids[0].item(&unnamed, 1), ids[0].item(&unnamed, 2));
+        assert_ne!(ids[0].item_id(&unnamed, 1), ids[0].item_id(&unnamed, 2));
         assert_eq!(FileIds::from_key(ids[0].key()), ids[0]);
     }
 }

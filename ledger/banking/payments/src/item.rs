@@ -1,6 +1,6 @@
 //! The format-independent content of a payment file: a header, followed by blocks and their items.
 
-pub use crate::values::Sum;
+pub use crate::values::ControlSum;
 
 use crate::reason::{FileError, ItemError};
 use fen_book::loan::product::SpecifiedTerms;
@@ -10,7 +10,7 @@ use std::fmt;
 
 /// Supported file formats.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Format {
+pub enum PaymentFileFormat {
     /// ISO 20022 customer credit transfer initiation, version 3, 9 or 11.
     CreditTransfer(u8),
     /// ISO 20022 customer direct debit initiation, version 2, 8 or 10.
@@ -21,7 +21,7 @@ pub enum Format {
     Ndjson,
 }
 
-impl Format {
+impl PaymentFileFormat {
     /// Returns the ISO message name, or for other formats the name used in results.
     pub const fn name(self) -> &'static str {
         match self {
@@ -37,7 +37,7 @@ impl Format {
     }
 }
 
-impl fmt::Display for Format {
+impl fmt::Display for PaymentFileFormat {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(self.name())
     }
@@ -55,20 +55,20 @@ pub struct FileHeader {
     /// Declared number of items.
     pub items: Option<u64>,
     /// Declared control sum.
-    pub sum: Option<Sum>,
+    pub sum: Option<ControlSum>,
     /// Whether items are accepted individually or all or nothing.
     pub acceptance: Acceptance,
 }
 
 /// A group of items with a common account or date. A file without blocks has a single unnamed one.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Block {
+pub struct PaymentBlock {
     /// The block's id.
     pub id: String,
     /// Declared number of items.
     pub items: Option<u64>,
     /// Declared control sum.
-    pub sum: Option<Sum>,
+    pub sum: Option<ControlSum>,
     /// The debtor of all items, or the creditor in a direct debit file.
     pub party: Party,
 }
@@ -84,7 +84,7 @@ pub struct Party {
 
 /// The free text that the payer supplied with a payment. Never stored in the ledger; see [`crate::texts`].
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Texts {
+pub struct PayerTexts {
     /// The debtor, if the block does not specify one.
     pub debtor: Party,
     /// The creditor.
@@ -112,7 +112,7 @@ pub struct PaymentDetails {
 
 /// The operation that an item requests.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub enum Operation {
+pub enum ItemOperation {
     /// A transfer between two accounts.
     #[default]
     Transfer,
@@ -122,7 +122,7 @@ pub enum Operation {
     Repay,
 }
 
-impl Operation {
+impl ItemOperation {
     /// Returns the name used in CSV, NDJSON and results.
     pub const fn name(self) -> &'static str {
         match self {
@@ -139,7 +139,7 @@ impl Operation {
 }
 
 /// The sentinel amount for a repayment of whatever is currently due.
-pub const DUE: u128 = fen_book::loan::order::DUE.get();
+pub const AMOUNT_DUE_SENTINEL: u128 = fen_book::loan::order::DUE.get();
 
 /// Legacy ids under which an item's accounts may exist in the ledger.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -158,7 +158,7 @@ pub struct Item {
     /// The instruction id assigned by the sender. Usually empty.
     pub instruction_id: String,
     /// The requested operation.
-    pub operation: Operation,
+    pub operation: ItemOperation,
     /// The debit account, or zero if unspecified.
     pub debit: u128,
     /// The credit account, or zero if unspecified.
@@ -167,10 +167,10 @@ pub struct Item {
     pub loan_id: u128,
     /// The product of a new loan.
     pub product_id: u128,
-    /// The amount in minor units, or [`DUE`].
+    /// The amount in minor units, or [`AMOUNT_DUE_SENTINEL`].
     pub amount: u128,
     /// The declared amount, if it is invalid for the currency. It still counts towards control sums.
-    pub declared_amount: Sum,
+    pub declared_amount: ControlSum,
     /// The ISO 4217 numeric code of the currency.
     pub ledger: u32,
     /// The requested execution date. `None` means immediately.
@@ -182,7 +182,7 @@ pub struct Item {
     /// The validation error that prevents the item from being executed, if any.
     pub error: Option<Box<ItemError>>,
     /// Free text supplied by the payer.
-    pub texts: Option<Box<Texts>>,
+    pub texts: Option<Box<PayerTexts>>,
     /// Ids under which an earlier release may have opened the accounts. Kept until they are resolved against
     /// the ledger.
     pub legacy_ids: Option<Box<LegacyIds>>,
@@ -203,20 +203,20 @@ impl Item {
 
     /// Returns whether the item opens a loan without specifying its id.
     pub(crate) fn opens_unnamed_loan(&self) -> bool {
-        self.operation == Operation::Disburse && self.loan_id == 0
+        self.operation == ItemOperation::Disburse && self.loan_id == 0
     }
 
     /// Returns the item's contribution to the file total, or zero if the amount is only known at execution.
     pub fn specified_amount(&self) -> u128 {
-        if self.amount == DUE { 0 } else { self.amount }
+        if self.amount == AMOUNT_DUE_SENTINEL { 0 } else { self.amount }
     }
 
     /// Returns the item's contribution to control sums, or zero if it cannot be calculated.
-    pub fn control_sum(&self) -> Sum {
+    pub fn control_sum(&self) -> ControlSum {
         if self.amount == 0 {
             self.declared_amount
         } else {
-            Sum::of(self.specified_amount(), self.ledger).unwrap_or_default()
+            ControlSum::of(self.specified_amount(), self.ledger).unwrap_or_default()
         }
     }
 
@@ -225,7 +225,7 @@ impl Item {
         match currency.clone().and_then(|currency| crate::values::amount(text, currency)) {
             Ok(amount) => self.amount = amount,
             Err(error) => {
-                self.declared_amount = Sum::parse(text).unwrap_or_default();
+                self.declared_amount = ControlSum::parse(text).unwrap_or_default();
                 self.record_error(error);
             }
         }
@@ -241,7 +241,10 @@ impl Item {
         match currency.clone().and_then(|currency| separators.amount(text, currency)) {
             Ok(amount) => self.amount = amount,
             Err(error) => {
-                self.declared_amount = separators.sum(text).or_else(|| Sum::parse(text)).unwrap_or_default();
+                self.declared_amount = separators
+                    .parse_control_sum(text)
+                    .or_else(|| ControlSum::parse(text))
+                    .unwrap_or_default();
                 self.record_error(error);
             }
         }
@@ -259,7 +262,7 @@ pub enum FileElement {
     /// The header. Always first, exactly once.
     Header(Box<FileHeader>),
     /// The start of a block. Precedes any item.
-    Block(Box<Block>),
+    Block(Box<PaymentBlock>),
     /// An item of the current block.
     Item(Item),
 }
@@ -273,7 +276,7 @@ pub trait ItemSource {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError>;
 
     /// Returns the file's format, which is known once the header has been read.
-    fn format(&self) -> Format;
+    fn format(&self) -> PaymentFileFormat;
 
     /// Sets whether the CPUs are shared with other work. If so, the file is parsed on one thread instead of
     /// several.
@@ -285,7 +288,7 @@ impl<S: ItemSource + ?Sized> ItemSource for Box<S> {
         (**self).next_element()
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         (**self).format()
     }
 

@@ -10,7 +10,7 @@ pub(crate) fn hash(name: &str) -> u64 {
 
 /// Hashes all the identifiers of an item.
 pub(crate) fn full_hash(name: &str, item: &Item, block: &str) -> u64 {
-    let instruction_id = instruction(item);
+    let instruction_id = distinct_instruction_id(item);
     if instruction_id.is_empty() && block.is_empty() {
         return hash(name);
     }
@@ -18,6 +18,6 @@ pub(crate) fn full_hash(name: &str, item: &Item, block: &str) -> u64 {
 }
 
 /// Returns the instruction id, unless it already serves as the item's identifier.
-pub(crate) fn instruction(item: &Item) -> &str {
+pub(crate) fn distinct_instruction_id(item: &Item) -> &str {
     if item.id_in_file() == Some(item.end_to_end_id.as_str()) { &item.instruction_id } else { "" }
 }

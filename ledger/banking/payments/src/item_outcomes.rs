@@ -19,23 +19,23 @@ use std::path::Path;
 pub const RECORD_BYTES: usize = 32;
 
 /// The format version in each record. Release 0.1.0 wrote the same value.
-const FORMAT: u8 = 0;
+const RECORD_FORMAT_VERSION: u8 = 0;
 
 /// Number of records per read.
 const BLOCK_RECORDS: u64 = 4_096;
 
-const OPEN: u8 = 0;
-const TRANSFER: u8 = 1;
-const LOAN: u8 = 2;
-const REJECTED: u8 = 3;
-const SHORT: u8 = 4;
-const PARTLY: u8 = 5;
-const HELD: u8 = 6;
-const NOTHING_DUE: u8 = 7;
+const STATUS_TAG_OPEN: u8 = 0;
+const STATUS_TAG_TRANSFER: u8 = 1;
+const STATUS_TAG_LOAN: u8 = 2;
+const STATUS_TAG_REJECTED: u8 = 3;
+const STATUS_TAG_SHORT: u8 = 4;
+const STATUS_TAG_PARTLY: u8 = 5;
+const STATUS_TAG_HELD: u8 = 6;
+const STATUS_TAG_NOTHING_DUE: u8 = 7;
 
 /// The file of item outcomes. See the module documentation.
 #[derive(Debug)]
-pub struct Spool {
+pub struct OutcomeFile {
     file: File,
     writer: PacedWriter,
     /// The most recently read block, and the position of its first record.
@@ -46,7 +46,7 @@ pub struct Spool {
     end: u64,
 }
 
-impl Spool {
+impl OutcomeFile {
     /// Opens a file's spool, creating an empty one if necessary.
     ///
     /// # Errors
@@ -134,18 +134,18 @@ impl Spool {
 
 fn encode(outcome: &Outcome, position: u64) -> [u8; RECORD_BYTES] {
     let (kind, number) = match outcome.status {
-        ItemStatus::Open => (OPEN, 0),
-        ItemStatus::Transfer(status) => (TRANSFER, status.number()),
-        ItemStatus::Loan(number) => (LOAN, number),
-        ItemStatus::Rejected(reason) => (REJECTED, reason.number()),
-        ItemStatus::Short => (SHORT, 0),
-        ItemStatus::Partly => (PARTLY, 0),
-        ItemStatus::Held => (HELD, 0),
-        ItemStatus::NothingDue => (NOTHING_DUE, 0),
+        ItemStatus::Open => (STATUS_TAG_OPEN, 0),
+        ItemStatus::Transfer(status) => (STATUS_TAG_TRANSFER, status.number()),
+        ItemStatus::Loan(number) => (STATUS_TAG_LOAN, number),
+        ItemStatus::Rejected(reason) => (STATUS_TAG_REJECTED, reason.number()),
+        ItemStatus::Short => (STATUS_TAG_SHORT, 0),
+        ItemStatus::Partly => (STATUS_TAG_PARTLY, 0),
+        ItemStatus::Held => (STATUS_TAG_HELD, 0),
+        ItemStatus::NothingDue => (STATUS_TAG_NOTHING_DUE, 0),
     };
     let mut record = [0_u8; RECORD_BYTES];
     record[0] = kind;
-    record[1] = FORMAT;
+    record[1] = RECORD_FORMAT_VERSION;
     record[2..4].copy_from_slice(&number.to_le_bytes());
     record[8..16].copy_from_slice(&outcome.timestamp.get().to_le_bytes());
     record[16..32].copy_from_slice(&outcome.moved.to_le_bytes());
@@ -157,18 +157,18 @@ fn encode(outcome: &Outcome, position: u64) -> [u8; RECORD_BYTES] {
 fn decode(record: &[u8], position: u64) -> Option<Outcome> {
     let record: &[u8; RECORD_BYTES] = record.try_into().ok()?;
     let word = |from: usize| -> [u8; 8] { record[from..from + 8].try_into().unwrap_or_default() };
-    if record[1] != FORMAT || checksum(record, position).to_le_bytes() != record[4..8] {
+    if record[1] != RECORD_FORMAT_VERSION || checksum(record, position).to_le_bytes() != record[4..8] {
         return None;
     }
     let number = u16::from_le_bytes([record[2], record[3]]);
     let status = match record[0] {
-        TRANSFER => ItemStatus::Transfer(CreateTransferStatus::from_number(number)?),
-        LOAN => ItemStatus::Loan(number),
-        REJECTED => ItemStatus::Rejected(Reason::from_number(number)?),
-        SHORT => ItemStatus::Short,
-        PARTLY => ItemStatus::Partly,
-        HELD => ItemStatus::Held,
-        NOTHING_DUE => ItemStatus::NothingDue,
+        STATUS_TAG_TRANSFER => ItemStatus::Transfer(CreateTransferStatus::from_number(number)?),
+        STATUS_TAG_LOAN => ItemStatus::Loan(number),
+        STATUS_TAG_REJECTED => ItemStatus::Rejected(Reason::from_number(number)?),
+        STATUS_TAG_SHORT => ItemStatus::Short,
+        STATUS_TAG_PARTLY => ItemStatus::Partly,
+        STATUS_TAG_HELD => ItemStatus::Held,
+        STATUS_TAG_NOTHING_DUE => ItemStatus::NothingDue,
         _ => ItemStatus::Open,
     };
     let moved = u128::from(u64::from_le_bytes(word(16))) | u128::from(u64::from_le_bytes(word(24))) << 64;
@@ -190,7 +190,7 @@ mod tests {
     fn outcomes_are_read_back_by_position() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("outcomes");
-        let mut spool = Spool::open(&path).unwrap();
+        let mut spool = OutcomeFile::open(&path).unwrap();
         let outcome = |number: u64| Outcome {
             status: ItemStatus::Loan(0),
             timestamp: Timestamp::new(number),
@@ -200,7 +200,7 @@ mod tests {
             [0, 1, 5, 6, 5_000].map(|position| (position, outcome(position))).to_vec();
         spool.put(&outcomes).unwrap();
         spool.sync().unwrap();
-        let mut reopened = Spool::open(&path).unwrap();
+        let mut reopened = OutcomeFile::open(&path).unwrap();
         for (position, outcome) in outcomes {
             assert_eq!(reopened.get(position).unwrap(), outcome);
         }
@@ -215,7 +215,7 @@ mod tests {
             let dir = tempfile::tempdir().unwrap();
             let path = dir.path().join("outcomes");
             std::fs::write(&path, &bytes).unwrap();
-            let mut spool = Spool::open(&path).unwrap();
+            let mut spool = OutcomeFile::open(&path).unwrap();
             prop_assert_eq!(spool.get(position).unwrap(), Outcome::default());
         }
     }

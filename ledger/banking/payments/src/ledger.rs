@@ -76,7 +76,7 @@ pub struct BatchLimits {
 
 /// The amounts collected on a loan, and its collection policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Collected {
+pub struct LoanCollections {
     /// The amount that each event moved, if it was accepted.
     pub amounts: Vec<Option<u128>>,
     /// Whether the loan's product requires a collection to take the full requested amount or nothing.
@@ -180,7 +180,7 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn collected(&self, loan: u128, events: &[u128]) -> Result<Collected, LedgerError>;
+    fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollections, LedgerError>;
 
     /// Returns the funds currently available in `account`, or in the loan's account if `account` is zero.
     /// Returns `None` if the account has no limit or does not exist.
@@ -305,9 +305,9 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         Ok(self.0.products(vec![id])?.pop().flatten().and_then(|stored| stored.product))
     }
 
-    fn collected(&self, loan: u128, events: &[u128]) -> Result<Collected, LedgerError> {
+    fn collected(&self, loan: u128, events: &[u128]) -> Result<LoanCollections, LedgerError> {
         let response = self.0.moved(loan, events.to_vec())?;
-        Ok(Collected { amounts: response.amounts, is_in_full_only: response.collects_in_full })
+        Ok(LoanCollections { amounts: response.amounts, is_in_full_only: response.collects_in_full })
     }
 
     fn available(&self, account: u128, loan: u128) -> Result<Option<u128>, LedgerError> {
@@ -317,7 +317,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         } else {
             AccountId::new(account)
         };
-        Ok(self.0.position(account)?.as_ref().and_then(spendable))
+        Ok(self.0.position(account)?.as_ref().and_then(available_funds))
     }
 }
 
@@ -337,7 +337,7 @@ fn to_item_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStat
 }
 
 /// Returns the account's available funds, or `None` if it has no limit.
-fn spendable(position: &Position) -> Option<u128> {
+fn available_funds(position: &Position) -> Option<u128> {
     let account = &position.account;
     if !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
         return None;

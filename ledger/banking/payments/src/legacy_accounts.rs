@@ -4,7 +4,7 @@
 //! rules' `namespace`, if set, and imports used their own derivation. If such a legacy account exists in the
 //! ledger and the IBAN's current id does not, payments use the legacy account, as before.
 
-use crate::item::{FileElement, Format, Item, ItemSource};
+use crate::item::{FileElement, Item, ItemSource, PaymentFileFormat};
 use crate::reason::{FileError, Reason};
 use fen_book::AccountId;
 use std::collections::{HashSet, VecDeque};
@@ -90,7 +90,7 @@ impl<S: ItemSource> ItemSource for ResolvingSource<'_, S> {
         Ok(self.lookahead.pop_front())
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
 
@@ -103,11 +103,11 @@ impl<S: ItemSource> ItemSource for ResolvingSource<'_, S> {
 mod tests {
     use super::*;
     use crate::open::open;
-    use crate::rules::Rules;
+    use crate::rules::PaymentFileRules;
 
     #[test]
     fn payment_uses_the_account_that_exists() {
-        let rules = Rules::parse(
+        let rules = PaymentFileRules::parse(
             "namespace = \"bank\"\n[every]\nact = \"transfer\"\ncurrency = \"EUR\"\ndebit_account = \"1\"",
         )
         .unwrap();
@@ -122,7 +122,7 @@ mod tests {
         };
         let current_id = crate::values::iban_account("DE89370400440532013000").unwrap();
         assert_eq!(credits(&|_| Ok(HashSet::new())), [current_id, 2]);
-        let legacy = rules.id("DE89 3704 0044 0532 0130 00").unwrap();
+        let legacy = rules.id_for_name("DE89 3704 0044 0532 0130 00").unwrap();
         let id_set =
             |ids: &[u128]| -> HashSet<AccountId> { ids.iter().copied().map(AccountId::new).collect() };
         assert_eq!(credits(&|_| Ok(id_set(&[legacy]))), [legacy, 2]);

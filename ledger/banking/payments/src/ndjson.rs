@@ -5,10 +5,10 @@
 //! is rejected.
 
 use crate::csv::encoding_error;
-use crate::item::{Block, FileElement, FileHeader, Format, Item, ItemSource, Sum};
+use crate::item::{ControlSum, FileElement, FileHeader, Item, ItemSource, PaymentBlock, PaymentFileFormat};
 use crate::reason::FileError;
 use crate::rows::{self, FIELDS, FieldRow};
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::values::AmountSeparators;
 use fen_book::payment_files::Acceptance;
 use fen_messages::{LocalizableMessage, message};
@@ -31,20 +31,20 @@ struct HeaderLine {
     initiator: String,
     #[serde(default)]
     created: String,
-    #[serde(default, deserialize_with = "figure")]
+    #[serde(default, deserialize_with = "deserialize_number_text")]
     items: Option<String>,
-    #[serde(default, deserialize_with = "figure")]
+    #[serde(default, deserialize_with = "deserialize_number_text")]
     sum: Option<String>,
     #[serde(default)]
     all_or_nothing: bool,
 }
 
 /// Deserializes a number that programs may write as an integer, a string or a decimal: `3`, `"3"`, `3.0`.
-fn figure<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+fn deserialize_number_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     match Value::deserialize(deserializer)? {
         Value::Null => Ok(None),
         Value::String(text) => Ok(Some(text)),
-        Value::Number(number) if number.is_u64() || is_exact(&number.to_string()) => {
+        Value::Number(number) if number.is_u64() || is_exact_as_float(&number.to_string()) => {
             Ok(Some(number.to_string()))
         }
         Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
@@ -88,7 +88,7 @@ enum LastLine {
 /// An NDJSON file reader. See the module documentation.
 pub struct NdjsonFile<'a, R> {
     reader: Take<BufReader<R>>,
-    rules: &'a Rules,
+    rules: &'a PaymentFileRules,
     /// Default values for omitted fields.
     defaults: FieldRow<'a>,
     line: Vec<u8>,
@@ -100,7 +100,7 @@ pub struct NdjsonFile<'a, R> {
 
 impl<'a, R: Read> NdjsonFile<'a, R> {
     /// Creates a reader without reading any input.
-    pub fn open(file: R, rules: &'a Rules) -> Self {
+    pub fn open(file: R, rules: &'a PaymentFileRules) -> Self {
         let reader = BufReader::with_capacity(256 << 10, file).take(LINE_BYTES_MAX);
         let defaults = rows::defaults(rules);
         Self {
@@ -123,7 +123,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 self.reader.read_until(b'\n', &mut self.line).map_err(|error| {
                     match EncodingError::of(&error) {
                         Some(error) => encoding_error(&error),
-                        None => FileError::format(self.location(), error.to_string()),
+                        None => FileError::malformed(self.location(), error.to_string()),
                     }
                 })?;
             self.line_number += 1;
@@ -131,7 +131,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 return Ok(false);
             }
             if self.reader.limit() == 0 && self.line.last() != Some(&b'\n') {
-                return Err(FileError::format(
+                return Err(FileError::malformed(
                     self.location(),
                     format!("longer than {LINE_BYTES_MAX} bytes"),
                 ));
@@ -153,9 +153,9 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         serde_json::from_slice(&self.line).map_err(|error| {
             let (message, column) = (error.to_string(), error.column());
             let message = message.strip_suffix(&format!(" at line 1 column {column}")).unwrap_or(&message);
-            let error = FileError::format(format!("{}, column {column}", self.location()), message);
+            let error = FileError::malformed(format!("{}, column {column}", self.location()), message);
             if self.line.contains(&b'\r') {
-                return error.help(
+                return error.with_help(
                     "the lines end in a carriage return alone: save the file with LF or CRLF line endings",
                 );
             }
@@ -164,11 +164,11 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
     }
 
     fn item(&self) -> Result<Item, FileError> {
-        let format_error = |message: String| FileError::format(self.location(), message);
+        let format_error = |message: String| FileError::malformed(self.location(), message);
         let ItemLine(fields) = self.parse()?;
         let mut texts: [Option<String>; FIELDS.len()] = Default::default();
         for (name, value) in fields {
-            let field = rows::field(&name).ok_or_else(|| {
+            let field = rows::field_index(&name).ok_or_else(|| {
                 format_error(format!(
                     "unknown field '{}'; valid fields are {}",
                     crate::values::excerpt(&name),
@@ -178,19 +178,19 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             let text = match value {
                 Value::String(text) => text,
                 Value::Number(line_number) if line_number.is_u64() => line_number.to_string(),
-                Value::Number(line_number) if is_exact(&line_number.to_string()) => {
+                Value::Number(line_number) if is_exact_as_float(&line_number.to_string()) => {
                     pad_decimals(line_number.to_string())
                 }
                 Value::Null => String::new(),
                 Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-                    return Err(format_error(format!("'{name}' must be a string or an integer")).help(
+                    return Err(format_error(format!("'{name}' must be a string or an integer")).with_help(
                         "write amounts and rates as strings, so that no JSON parser along the way \
                              rounds them",
                     ));
                 }
             };
             if texts[field].replace(text).is_some() {
-                return Err(FileError::format(self.location(), message!("error-duplicate-field", name)));
+                return Err(FileError::malformed(self.location(), message!("error-duplicate-field", name)));
             }
         }
         let mut row = self.defaults;
@@ -199,7 +199,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 *value = text;
             }
         }
-        Ok(rows::item(&row, self.rules, AmountSeparators::default(), self.rules.csv.dates))
+        Ok(rows::parse_item(&row, self.rules, AmountSeparators::default(), self.rules.csv.dates))
     }
 
     /// Reads the header. If the first line is not a header, it is treated as the first item.
@@ -211,7 +211,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             self.first_item = Some(self.item()?);
             return Ok(FileHeader::default());
         }
-        let format_error = |message: String| FileError::format(self.location(), message);
+        let format_error = |message: String| FileError::malformed(self.location(), message);
         let header: HeaderLine = self.parse()?;
         let id = header.message_id.unwrap_or_default();
         if id.is_empty() || id.chars().count() > 35 || id.contains(char::is_control) {
@@ -219,7 +219,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         }
         let sum = match header.sum {
             None => None,
-            Some(text) => Some(Sum::parse(&text).ok_or_else(|| {
+            Some(text) => Some(ControlSum::parse(&text).ok_or_else(|| {
                 format_error(format!("'sum': '{}' is not an amount", crate::values::excerpt(&text)))
             })?),
         };
@@ -245,7 +245,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
 }
 
 /// Returns whether a decimal survives parsing as a binary float, which holds for up to 15 digits.
-fn is_exact(number: &str) -> bool {
+fn is_exact_as_float(number: &str) -> bool {
     let digits = number.trim_start_matches(['0', '.']).bytes().filter(u8::is_ascii_digit).count();
     digits <= 15 && number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
 }
@@ -269,7 +269,7 @@ impl<R: Read> ItemSource for NdjsonFile<'_, R> {
             }
             LastLine::Header => {
                 self.last_read = LastLine::Block;
-                Ok(Some(FileElement::Block(Box::<Block>::default())))
+                Ok(Some(FileElement::Block(Box::<PaymentBlock>::default())))
             }
             LastLine::Block => match self.first_item.take() {
                 Some(item) => Ok(Some(FileElement::Item(item))),
@@ -279,7 +279,7 @@ impl<R: Read> ItemSource for NdjsonFile<'_, R> {
         }
     }
 
-    fn format(&self) -> Format {
-        Format::Ndjson
+    fn format(&self) -> PaymentFileFormat {
+        PaymentFileFormat::Ndjson
     }
 }

@@ -1,7 +1,7 @@
 //! Normalizes a sender's id to undo spreadsheet reformatting. `0017`, `17.0` and `17` are equivalent, as are
 //! `1017` and `1,017.00`, `="001017"` and `1017`, and `OCT-1` and `01-Oct`.
 
-use crate::csv::unquoted;
+use crate::csv::unwrap_formula_cell;
 use fen_tabular::{plain_number, strip_leading_zeros, tidy};
 
 /// Month names in English, with the variants that German, French and Spanish spreadsheets use.
@@ -22,8 +22,8 @@ const MONTHS: [&[&str]; 12] = [
 
 /// Returns the canonical form shared by all spellings of an id.
 pub(crate) fn normalize_id(name: &str) -> String {
-    let name = tidy(unquoted(name));
-    if let Some(day) = day(&name) {
+    let name = tidy(unwrap_formula_cell(name));
+    if let Some(day) = normalize_date_like_id(&name) {
         return day;
     }
     // If zero decimals follow a number with thousands separators, use the integer part.
@@ -36,7 +36,7 @@ pub(crate) fn normalize_id(name: &str) -> String {
 
 /// Normalizes text that a spreadsheet would treat as a date to its sorted numbers, because the spreadsheet
 /// may reorder them.
-fn day(name: &str) -> Option<String> {
+fn normalize_date_like_id(name: &str) -> Option<String> {
     // No date is longer than this. Most ids return here.
     if name.len() > 24 || !name.bytes().any(|byte| byte.is_ascii_digit()) {
         return None;

@@ -5,7 +5,7 @@ use crate::iso::parallel::ParallelParser;
 use crate::item::{FileElement, FileHeader, ItemSource};
 use crate::ndjson::NdjsonFile;
 use crate::reason::FileError;
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::values::excerpt;
 use fen_messages::message;
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
@@ -21,12 +21,15 @@ const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 ///
 /// # Errors
 /// Returns an error if the start of the file matches no supported format.
-pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+pub fn open<'a>(
+    mut file: impl Read + 'a,
+    rules: &'a PaymentFileRules,
+) -> Result<Box<dyn ItemSource + 'a>, FileError> {
     let mut start = Vec::new();
-    let read_error = |error: std::io::Error| FileError::format("byte 0", error.to_string());
+    let read_error = |error: std::io::Error| FileError::malformed("byte 0", error.to_string());
     file.by_ref().take(SNIFF_BYTES).read_to_end(&mut start).map_err(read_error)?;
     if let Some(message) = NotTextError::of(&start) {
-        return Err(FileError::format("byte 0", message.to_string()));
+        return Err(FileError::malformed("byte 0", message.to_string()));
     }
     let mut text = String::new();
     // A file starts with ASCII characters, whatever its encoding.
@@ -43,20 +46,19 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
     let preamble = lines.next().filter(|line| line.starts_with(['#', '/', '`']));
     if let Some(preamble) = preamble.filter(|_| lines.any(|line| line.starts_with('{'))) {
         let message = format!("'{}' is not a JSON object like the lines below it", excerpt(preamble));
-        return Err(FileError::format("line 1", message).help("remove this line"));
+        return Err(FileError::malformed("line 1", message).with_help("remove this line"));
     }
     let input = Cursor::new(start).chain(file);
     Ok(match first {
         None => {
-            return Err(FileError::format("byte 0", message!("error-file-is-empty"))
-                .help(message!("error-save-or-send-it-again")));
+            return Err(FileError::malformed("byte 0", message!("error-file-is-empty"))
+                .with_help(message!("error-save-or-send-it-again")));
         }
         Some('{') => Box::new(NdjsonFile::open(TextReader::new(input, rules.encoding()), rules)),
         Some('[') => {
-            let error = FileError::format("byte 0", "the file is a single JSON array");
-            return Err(
-                error.help("write each item as a JSON object on its own line, without enclosing brackets")
-            );
+            let error = FileError::malformed("byte 0", "the file is a single JSON array");
+            return Err(error
+                .with_help("write each item as a JSON object on its own line, without enclosing brackets"));
         }
         Some(_) => Box::new(CsvFile::open(input, rules)?),
     })
@@ -70,8 +72,8 @@ fn unsupported_format(text: &str) -> Option<FileError> {
         let message =
             "this is a web page or an XML spreadsheet, which some programs save with the extension .xls";
         return Some(
-            FileError::format("byte 0", message)
-                .help("open it in a spreadsheet program and save the sheet as CSV (UTF-8)"),
+            FileError::malformed("byte 0", message)
+                .with_help("open it in a spreadsheet program and save the sheet as CSV (UTF-8)"),
         );
     }
     let first_line = text.lines().next().unwrap_or_default();
@@ -83,8 +85,8 @@ fn unsupported_format(text: &str) -> Option<FileError> {
         () => return None,
     };
     Some(
-        FileError::format("byte 0", format!("this is a {name}, which is not supported"))
-            .help("export pain.001 (credit transfers), pain.008 (direct debits) or CSV instead"),
+        FileError::malformed("byte 0", format!("this is a {name}, which is not supported"))
+            .with_help("export pain.001 (credit transfers), pain.008 (direct debits) or CSV instead"),
     )
 }
 
@@ -95,8 +97,8 @@ fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     let label = rest.trim_start_matches([' ', '=']).split(['"', '\'']).nth(1).unwrap_or_default();
     match TextEncoding::from_label(label) {
         Some(encoding) => Ok(Some(encoding).filter(|encoding| *encoding != TextEncoding::UTF_8)),
-        None => Err(FileError::format("line 1", format!("unknown encoding '{}'", excerpt(label)))
-            .help(message!("error-save-file-as-utf-8"))),
+        None => Err(FileError::malformed("line 1", format!("unknown encoding '{}'", excerpt(label)))
+            .with_help(message!("error-save-file-as-utf-8"))),
     }
 }
 
@@ -106,7 +108,7 @@ fn open_xml<'a>(
     start: Vec<u8>,
     declared: Option<TextEncoding>,
     file: impl Read + 'a,
-    rules: &'a Rules,
+    rules: &'a PaymentFileRules,
 ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
     if declared.is_some() || start.contains(&0) {
         return ParallelParser::open(TextReader::new(Cursor::new(start).chain(file), declared), rules);
@@ -118,7 +120,7 @@ fn open_xml<'a>(
 }
 
 /// Reads a file's header and format name on a best-effort basis, for the response to a rejected file.
-pub fn header(file: impl Read, rules: &Rules) -> (FileHeader, &'static str) {
+pub fn read_header_best_effort(file: impl Read, rules: &PaymentFileRules) -> (FileHeader, &'static str) {
     let Ok(mut source) = open(file, rules) else { return (FileHeader::default(), "unknown") };
     let header = match source.next_element() {
         Ok(Some(FileElement::Header(header))) => *header,
@@ -141,7 +143,7 @@ mod tests {
             ("0128AGK", "DTAUS"),
             ("<html><table><tr><td>id</td></tr></table></html>", "web page"),
         ] {
-            let error = open(file.as_bytes(), &Rules::default()).map(|_| ()).unwrap_err();
+            let error = open(file.as_bytes(), &PaymentFileRules::default()).map(|_| ()).unwrap_err();
             assert!(error.message.contains(name) && error.help.is_some(), "{error}");
         }
     }

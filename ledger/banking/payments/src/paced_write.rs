@@ -11,7 +11,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
 /// Maximum number of queued chunks. Beyond that, the writer blocks.
-const QUEUED_MAX: usize = 16;
+const QUEUED_CHUNKS_MAX: usize = 16;
 
 /// A file offset and the bytes to write there.
 type WriteChunk = (u64, Vec<u8>);
@@ -33,7 +33,7 @@ impl PacedWriter {
     pub(crate) fn put(&mut self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
         for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
             if self.worker.is_none() {
-                let (sender, receiver) = sync_channel(QUEUED_MAX);
+                let (sender, receiver) = sync_channel(QUEUED_CHUNKS_MAX);
                 let file = self.file.try_clone()?;
                 let thread = std::thread::Builder::new().name("fen-trickle".to_owned());
                 self.worker = Some((sender, thread.spawn(move || write_all(&file, &receiver))?));
@@ -80,9 +80,9 @@ fn write_all(file: &File, chunks: &Receiver<WriteChunk>) -> io::Result<()> {
 
 /// A new file that is written sequentially. Clones share the same file.
 #[derive(Clone)]
-pub(crate) struct Stream(Rc<RefCell<(PacedWriter, u64)>>);
+pub(crate) struct SequentialFileWriter(Rc<RefCell<(PacedWriter, u64)>>);
 
-impl Stream {
+impl SequentialFileWriter {
     pub(crate) fn new(file: File) -> Self {
         Self(Rc::new(RefCell::new((PacedWriter::new(file), 0))))
     }
@@ -93,7 +93,7 @@ impl Stream {
     }
 }
 
-impl Write for Stream {
+impl Write for SequentialFileWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let (writer, end) = &mut *self.0.borrow_mut();
         writer.put(*end, bytes)?;
@@ -115,7 +115,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("file");
         let bytes: Vec<u8> = (0..=250_u8).cycle().take(3 * WRITE_CHUNK_BYTES + 7).collect();
-        let mut stream = Stream::new(File::create(&path).unwrap());
+        let mut stream = SequentialFileWriter::new(File::create(&path).unwrap());
         stream.write_all(&bytes[..5]).unwrap();
         stream.write_all(&bytes[5..]).unwrap();
         stream.finish().unwrap();

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 /// Counts the bytes read since the parser last yielded a token.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct TokenBytes(Rc<Cell<usize>>);
+pub(crate) struct TokenByteCounter(Rc<Cell<usize>>);
 
-impl TokenBytes {
+impl TokenByteCounter {
     /// Resets the count after a token.
     pub(crate) fn reset(&self) {
         self.0.set(0);
@@ -20,14 +20,14 @@ impl TokenBytes {
 #[derive(Debug)]
 pub(crate) struct TokenLimiter<R> {
     reader: R,
-    token_bytes: TokenBytes,
+    token_bytes: TokenByteCounter,
     bytes_max: usize,
 }
 
 impl<R> TokenLimiter<R> {
     /// Wraps `reader`.
-    pub(crate) fn new(reader: R, bytes_max: usize) -> (Self, TokenBytes) {
-        let token_bytes = TokenBytes::default();
+    pub(crate) fn new(reader: R, bytes_max: usize) -> (Self, TokenByteCounter) {
+        let token_bytes = TokenByteCounter::default();
         (Self { reader, token_bytes: token_bytes.clone(), bytes_max }, token_bytes)
     }
 }

@@ -2,13 +2,13 @@
 //! sender's id, payee and currency, plus the amount, the position in the file and the requested date. Later
 //! files are compared against these 24 bytes per item instead of the file itself.
 //!
-//! Hashes are stored in sorted runs of [`RUN_ITEMS`], so memory use is independent of the size of either
+//! Hashes are stored in sorted runs of [`ITEMS_PER_RUN`], so memory use is independent of the size of either
 //! file. The index is only a cache: if it is invalid or missing, as for files from earlier releases, it is
 //! rebuilt from the file.
 
 use crate::encrypted::{self, PaymentFilePart};
-use crate::format::{HEADER_BYTES, PAYMENTS};
-use crate::item::{FileElement, Format, Item, ItemSource, Operation};
+use crate::format::{HEADER_BYTES, PAYMENT_INDEX_FORMAT};
+use crate::item::{FileElement, Item, ItemOperation, ItemSource, PaymentFileFormat};
 use crate::normalize_id::normalize_id;
 use crate::reason::{FileError, Reason};
 use fen_terms::Day;
@@ -17,10 +17,10 @@ use std::path::Path;
 use uuid::Uuid;
 
 /// File name of the index in a payment file's directory.
-pub(crate) const NAME: &str = "payments.index";
+pub(crate) const INDEX_FILE_NAME: &str = "payments.index";
 
 /// Items per run.
-pub(crate) const RUN_ITEMS: usize = 1 << 18;
+pub(crate) const ITEMS_PER_RUN: usize = 1 << 18;
 
 /// Bytes per item.
 const ITEM_BYTES: usize = 24;
@@ -45,11 +45,13 @@ impl IndexedPayment {
     /// Builds an item's entry. A direct debit is identified by its debtor, and a repayment by its loan
     /// regardless of the paying account. Items without an id count as different payments if their amounts
     /// differ.
-    pub(crate) fn of(item: &Item, position: u64, format: Format) -> Self {
+    pub(crate) fn of(item: &Item, position: u64, format: PaymentFileFormat) -> Self {
         let payee = match item.operation {
-            Operation::Repay => (item.loan_id, 0),
-            Operation::Transfer if matches!(format, Format::DirectDebit(_)) => (item.credit, item.debit),
-            Operation::Transfer | Operation::Disburse => (item.credit, 0),
+            ItemOperation::Repay => (item.loan_id, 0),
+            ItemOperation::Transfer if matches!(format, PaymentFileFormat::DirectDebit(_)) => {
+                (item.credit, item.debit)
+            }
+            ItemOperation::Transfer | ItemOperation::Disburse => (item.credit, 0),
         };
         let name = item.id_in_file().map_or_else(|| format!("\0{}", item.amount), normalize_id);
         let key = format!("{name}\0{}\0{payee:?}\0{}", item.operation.name(), item.ledger);
@@ -93,7 +95,7 @@ pub(crate) struct IndexingSource<S, W> {
 
 impl<S: ItemSource, W: Write> IndexingSource<S, W> {
     pub(crate) fn new(source: S, mut out: W) -> io::Result<Self> {
-        out.write_all(&PAYMENTS.header())?;
+        out.write_all(&PAYMENT_INDEX_FORMAT.header())?;
         Ok(Self { source, out, run: Vec::new(), position: 0 })
     }
 
@@ -118,28 +120,32 @@ impl<S: ItemSource, W: Write> ItemSource for IndexingSource<S, W> {
                 self.run.push(IndexedPayment::of(item, self.position, self.source.format()));
             }
             self.position += 1;
-            if self.run.len() == RUN_ITEMS {
+            if self.run.len() == ITEMS_PER_RUN {
                 self.flush_run().map_err(|error| FileError::of(Reason::Narrative, "", error.to_string()))?;
             }
         }
         Ok(element)
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
 }
 
 /// Opens the index in a file's directory for reading run by run. Returns `None` if there is no valid index.
-pub(crate) fn runs(dir: &Path) -> Option<IndexRuns<impl Read + use<>>> {
-    let mut reader = encrypted::read(&dir.join(NAME)).ok()?;
+pub(crate) fn open_index_runs(dir: &Path) -> Option<IndexRunReader<impl Read + use<>>> {
+    let mut reader = encrypted::read(&dir.join(INDEX_FILE_NAME)).ok()?;
     let mut header = [0; HEADER_BYTES];
     reader.read_exact(&mut header).ok()?;
-    (header == PAYMENTS.header()).then_some(IndexRuns { reader, bytes: Vec::new(), is_exhausted: false })
+    (header == PAYMENT_INDEX_FORMAT.header()).then_some(IndexRunReader {
+        reader,
+        bytes: Vec::new(),
+        is_exhausted: false,
+    })
 }
 
-/// See [`runs`].
-pub(crate) struct IndexRuns<R> {
+/// See [`open_index_runs`].
+pub(crate) struct IndexRunReader<R> {
     reader: R,
     bytes: Vec<u8>,
     is_exhausted: bool,
@@ -174,15 +180,15 @@ impl HashFilter {
     }
 }
 
-impl<R: Read> IndexRuns<R> {
+impl<R: Read> IndexRunReader<R> {
     /// Returns the sorted payments of the next run whose hashes may be in `filter`, or `None` at the end.
     pub(crate) fn next(&mut self, filter: &HashFilter) -> io::Result<Option<Vec<IndexedPayment>>> {
         if self.is_exhausted {
             return Ok(None);
         }
         self.bytes.clear();
-        self.reader.by_ref().take((RUN_ITEMS * ITEM_BYTES) as u64).read_to_end(&mut self.bytes)?;
-        self.is_exhausted = self.bytes.len() < RUN_ITEMS * ITEM_BYTES;
+        self.reader.by_ref().take((ITEMS_PER_RUN * ITEM_BYTES) as u64).read_to_end(&mut self.bytes)?;
+        self.is_exhausted = self.bytes.len() < ITEMS_PER_RUN * ITEM_BYTES;
         let items = self.bytes.chunks_exact(ITEM_BYTES);
         let found = items.filter(|item| {
             item.first_chunk().is_some_and(|hash| filter.may_contain(u64::from_le_bytes(*hash)))
@@ -194,30 +200,30 @@ impl<R: Read> IndexRuns<R> {
 /// Builds the index of a file that has none.
 pub(crate) fn build(dir: &Path, source: impl ItemSource) -> Result<(), FileError> {
     let write_error = |error: io::Error| FileError::of(Reason::Narrative, "", error.to_string());
-    let temp_path = dir.join(format!("{NAME}.draft"));
+    let temp_path = dir.join(format!("{INDEX_FILE_NAME}.draft"));
     let part = PaymentFilePart::create(&temp_path).map_err(write_error)?;
     let mut indexing = IndexingSource::new(source, part.clone()).map_err(write_error)?;
     while indexing.next_element()?.is_some() {}
     indexing.finish().and_then(|_source| part.finish()).map_err(write_error)?;
-    std::fs::rename(&temp_path, dir.join(NAME)).map_err(write_error)
+    std::fs::rename(&temp_path, dir.join(INDEX_FILE_NAME)).map_err(write_error)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::open::open;
-    use crate::rules::Rules;
+    use crate::rules::PaymentFileRules;
 
     fn index(file: &str) -> Vec<IndexedPayment> {
         let temp_dir = tempfile::tempdir().unwrap();
         let dir = temp_dir.path().join("file");
         std::fs::create_dir(&dir).unwrap();
-        let rules = Rules::default();
+        let rules = PaymentFileRules::default();
         build(&dir, open(file.as_bytes(), &rules).unwrap()).unwrap();
         let mut all = IndexingSource::new(open(file.as_bytes(), &rules).unwrap(), Vec::new()).unwrap();
         while all.next_element().unwrap().is_some() {}
         let filter = HashFilter::of(all.run.iter().map(|payment| payment.hash));
-        let mut runs = runs(&dir).unwrap();
+        let mut runs = open_index_runs(&dir).unwrap();
         let found = runs.next(&filter).unwrap().unwrap();
         assert!(runs.next(&filter).unwrap().is_none());
         found

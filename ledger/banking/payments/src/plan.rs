@@ -1,8 +1,8 @@
 //! Translates items into ledger events.
 
 use crate::ids::FileIds;
-use crate::item::{Item, Operation};
-use crate::rules::{PastDates, Rules};
+use crate::item::{Item, ItemOperation};
+use crate::rules::{PastDatePolicy, PaymentFileRules};
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferFlags,
@@ -11,15 +11,15 @@ use fen_book::{
 use fen_terms::Day;
 
 /// The label from which, together with the item's id, a hold's id is derived.
-const HOLD: &str = "hold";
+const HOLD_ID_LABEL: &str = "hold";
 
 /// The label from which, together with the item's id, the id of an unnamed loan is derived.
-pub(crate) const LOAN: &str = "loan";
+pub(crate) const LOAN_ID_LABEL: &str = "loan";
 
 /// Context shared by all items of a file on one day.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Planner<'a> {
-    pub(crate) rules: &'a Rules,
+pub(crate) struct ItemCommandBuilder<'a> {
+    pub(crate) rules: &'a PaymentFileRules,
     pub(crate) ids: FileIds,
     /// The execution date.
     pub(crate) today: Day,
@@ -28,7 +28,7 @@ pub(crate) struct Planner<'a> {
     pub(crate) open_flags: AccountFlags,
 }
 
-impl Planner<'_> {
+impl ItemCommandBuilder<'_> {
     /// Builds a plain transfer.
     pub(crate) fn transfer(&self, item: &Item, id: u128) -> Transfer {
         Transfer {
@@ -45,14 +45,17 @@ impl Planner<'_> {
 
     /// Builds a pending transfer that reserves the amount.
     pub(crate) fn hold(&self, item: &Item, id: u128) -> Transfer {
-        Transfer { flags: TransferFlags::PENDING, ..self.transfer(item, FileIds::derived(id, HOLD)) }
+        Transfer {
+            flags: TransferFlags::PENDING,
+            ..self.transfer(item, FileIds::derive_id(id, HOLD_ID_LABEL))
+        }
     }
 
     /// Posts the pending transfer under the item's own id.
     pub(crate) fn post(&self, item: &Item, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
-            pending_id: TransferId::new(FileIds::derived(id, HOLD)),
+            pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
             amount: Amount::new(item.amount),
             user_data_128: self.ids.key(),
             flags: TransferFlags::POST_PENDING_TRANSFER,
@@ -63,8 +66,8 @@ impl Planner<'_> {
     /// Voids the pending transfer.
     pub(crate) fn void(id: u128) -> Transfer {
         Transfer {
-            id: TransferId::new(FileIds::derived(id, "void")),
-            pending_id: TransferId::new(FileIds::derived(id, HOLD)),
+            id: TransferId::new(FileIds::derive_id(id, "void")),
+            pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()
         }
@@ -74,9 +77,13 @@ impl Planner<'_> {
     pub(crate) fn loan_command(&self, item: &Item, id: u128, amount: u128) -> LoanOrder {
         LoanOrder {
             id,
-            loan_id: if item.opens_unnamed_loan() { FileIds::derived(id, LOAN) } else { item.loan_id },
+            loan_id: if item.opens_unnamed_loan() {
+                FileIds::derive_id(id, LOAN_ID_LABEL)
+            } else {
+                item.loan_id
+            },
             effective_on: self.effective_on(item),
-            act: if item.operation == Operation::Disburse {
+            act: if item.operation == ItemOperation::Disburse {
                 LoanAction::Disburse(Box::new(Opening {
                     product_id: item.product_id,
                     account_id: AccountId::new(item.credit),
@@ -97,7 +104,7 @@ impl Planner<'_> {
     /// Returns the credit account to open, if one should be opened.
     pub(crate) fn account_to_open(&self, item: &Item) -> Option<Account> {
         let rule = self.rules.open.as_ref()?;
-        (item.operation != Operation::Repay && item.credit != 0).then(|| Account {
+        (item.operation != ItemOperation::Repay && item.credit != 0).then(|| Account {
             id: AccountId::new(item.credit),
             ledger: LedgerCode::new(item.ledger),
             code: Code::new(rule.code),
@@ -108,7 +115,8 @@ impl Planner<'_> {
 
     /// Returns the effective date. Zero means the business date at the time the command arrives.
     fn effective_on(&self, item: &Item) -> BusinessDate {
-        let requested = item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDates::AsStated);
+        let requested =
+            item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDatePolicy::AsStated);
         match requested {
             Some(day) => BusinessDate::new(day.number()),
             None if self.has_business_date => BusinessDate::ZERO,

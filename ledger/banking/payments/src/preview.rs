@@ -4,16 +4,16 @@
 //! Items are looked up in batches and simulated in file order, so a later item can spend what an earlier one
 //! credits. **Limits.** This is only a forecast: other payments happen concurrently, products have limits
 //! across all their loans, and the balance available to a future-dated item is not yet known. Beyond
-//! `ACCOUNTS_MAX` accounts, the file's effect on earlier accounts is discarded.
+//! `CACHED_ACCOUNTS_MAX` accounts, the file's effect on earlier accounts is discarded.
 
 use crate::check::LISTED_ERRORS_MAX;
-use crate::item::{DUE, FileElement, Item, ItemSource, Operation};
+use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, Item, ItemOperation, ItemSource};
 use crate::ledger::{LoanSummary, PaymentLedger};
 use crate::outcome::ItemStatus;
 use crate::reason::{ItemError, Reason};
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::run::RunError;
-use crate::values::{currency_code, format_id, money};
+use crate::values::{currency_code, format_id, format_money};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
@@ -28,11 +28,11 @@ use std::collections::{HashMap, HashSet};
 const BATCH_ITEMS: usize = 1_024;
 
 /// Maximum number of cached accounts.
-const ACCOUNTS_MAX: usize = 1 << 16;
+const CACHED_ACCOUNTS_MAX: usize = 1 << 16;
 
 /// The predicted rejections.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Rejections {
+pub struct PredictedRejections {
     /// Number of rejected items.
     pub count: u64,
     /// A sample of them, with their 1-based positions and ids.
@@ -45,10 +45,10 @@ pub struct Rejections {
 /// See [`RunError`].
 pub fn preview(
     books: &dyn PaymentLedger,
-    rules: &Rules,
+    rules: &PaymentFileRules,
     source: &mut dyn ItemSource,
     today: Day,
-) -> Result<Rejections, RunError> {
+) -> Result<PredictedRejections, RunError> {
     let mut preview = Preview {
         opens_accounts: rules.open.is_some(),
         today,
@@ -57,7 +57,7 @@ pub fn preview(
         loans: HashMap::new(),
         disbursed: HashSet::new(),
     };
-    let (mut rejections, mut position, mut batch) = (Rejections::default(), 0, Vec::new());
+    let (mut rejections, mut position, mut batch) = (PredictedRejections::default(), 0, Vec::new());
     loop {
         let element = source.next_element()?;
         let is_end = element.is_none();
@@ -132,23 +132,25 @@ impl Preview {
     /// the lookup.
     fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, Item)]) -> Result<bool, RunError> {
         self.loans.clear();
-        let needs_existing_loan = |item: &Item| item.operation == Operation::Repay || is_further_draw(item);
+        let needs_existing_loan =
+            |item: &Item| item.operation == ItemOperation::Repay || is_further_draw(item);
         let referenced =
             items.iter().filter(|(_, item)| needs_existing_loan(item)).map(|(_, item)| item.loan_id);
         let loans: Vec<u128> = referenced.collect::<HashSet<_>>().into_iter().collect();
         for chunk in loans.chunks(256) {
             self.loans.extend(chunk.iter().copied().zip(books.loans(chunk)?));
         }
-        for (_, item) in items.iter().filter(|(_, item)| product(item) != 0) {
+        for (_, item) in items.iter().filter(|(_, item)| product_control_account_id(item) != 0) {
             if let Entry::Vacant(product) = self.products.entry(item.product_id) {
                 product.insert(books.product(item.product_id)?);
             }
         }
-        if self.accounts.len() > ACCOUNTS_MAX {
+        if self.accounts.len() > CACHED_ACCOUNTS_MAX {
             self.accounts.clear();
         }
         let loan_accounts = self.loans.values().flatten().map(|loan| loan.account);
-        let referenced = items.iter().flat_map(|(_, item)| [item.debit, item.credit, product(item)]);
+        let referenced =
+            items.iter().flat_map(|(_, item)| [item.debit, item.credit, product_control_account_id(item)]);
         let missing_ids: HashSet<u128> = referenced
             .chain(loan_accounts)
             .filter(|id| *id != 0 && !self.accounts.contains_key(id))
@@ -162,9 +164,9 @@ impl Preview {
 
     /// Simulates an item, or returns the reason why the ledger would reject it.
     fn simulate(&mut self, item: &Item) -> Result<(), ItemError> {
-        let amount = if item.amount == DUE { 0 } else { item.amount };
+        let amount = if item.amount == AMOUNT_DUE_SENTINEL { 0 } else { item.amount };
         match item.operation {
-            Operation::Transfer => {
+            ItemOperation::Transfer => {
                 if item.debit == item.credit {
                     return Err(ItemError::new(
                         Reason::AccountIncorrect,
@@ -175,16 +177,16 @@ impl Preview {
                 self.check_credit(item, amount)?;
                 self.apply_transfer(item, item.debit, amount);
             }
-            Operation::Disburse => {
+            ItemOperation::Disburse => {
                 self.check_product_exists(item)?;
                 self.check_terms(item)?;
                 self.check_credit(item, amount)?;
                 self.apply_transfer(item, 0, amount);
-                if self.disbursed.len() < ACCOUNTS_MAX {
+                if self.disbursed.len() < CACHED_ACCOUNTS_MAX {
                     self.disbursed.insert(item.loan_id);
                 }
             }
-            Operation::Repay => {
+            ItemOperation::Repay => {
                 let account = match self.loans.get(&item.loan_id) {
                     Some(Some(loan)) => {
                         if ["closed", "written_off", "sold", "cancelled"].contains(&loan.state.as_str()) {
@@ -213,7 +215,7 @@ impl Preview {
         let exists = if is_further_draw(item) {
             matches!(self.loans.get(&item.loan_id), Some(Some(_))) || self.disbursed.contains(&item.loan_id)
         } else {
-            matches!(self.accounts.get(&product(item)), Some(Some(_)))
+            matches!(self.accounts.get(&product_control_account_id(item)), Some(Some(_)))
         };
         if exists {
             return Ok(());
@@ -228,7 +230,7 @@ impl Preview {
 
     /// Checks that the product allows a new loan's terms.
     fn check_terms(&self, item: &Item) -> Result<(), ItemError> {
-        let is_new = product(item) != 0 && !self.disbursed.contains(&item.loan_id);
+        let is_new = product_control_account_id(item) != 0 && !self.disbursed.contains(&item.loan_id);
         let Some(Some(product)) = self.products.get(&item.product_id).filter(|_| is_new) else {
             return Ok(());
         };
@@ -267,9 +269,9 @@ impl Preview {
         let message = message!(
             "error-account-has-available",
             account = format_id(id),
-            available = money(available, item.ledger),
+            available = format_money(available, item.ledger),
             currency = currency_code(item.ledger),
-            required = money(amount, item.ledger)
+            required = format_money(amount, item.ledger)
         );
         Err(ItemError::new(Reason::FundsInsufficient, message))
     }
@@ -352,12 +354,12 @@ impl Preview {
 
 /// Returns whether an item draws on a loan that should already exist.
 fn is_further_draw(item: &Item) -> bool {
-    item.operation == Operation::Disburse && item.product_id == 0 && item.loan_id != 0
+    item.operation == ItemOperation::Disburse && item.product_id == 0 && item.loan_id != 0
 }
 
 /// Returns the id of the control account that a product has once it is registered, or zero if the item does
 /// not disburse a new loan.
-fn product(item: &Item) -> u128 {
-    let is_new = item.operation == Operation::Disburse && item.product_id != 0;
+fn product_control_account_id(item: &Item) -> u128 {
+    let is_new = item.operation == ItemOperation::Disburse && item.product_id != 0;
     if is_new { control_account(item.product_id, Role::Principal).get() } else { 0 }
 }

@@ -81,7 +81,10 @@ pub struct FileError {
 
 impl FileError {
     /// Creates an error for a malformed file.
-    pub fn format(location: impl Into<LocalizableMessage>, message: impl Into<LocalizableMessage>) -> Self {
+    pub fn malformed(
+        location: impl Into<LocalizableMessage>,
+        message: impl Into<LocalizableMessage>,
+    ) -> Self {
         Self { reason: Reason::FormatInvalid, location: location.into(), message: message.into(), help: None }
     }
 
@@ -96,15 +99,15 @@ impl FileError {
 
     /// Adds a suggested remedy.
     #[must_use]
-    pub fn help(self, help: impl Into<LocalizableMessage>) -> Self {
+    pub fn with_help(self, help: impl Into<LocalizableMessage>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 
-    /// The former name of [`FileError::help`].
+    /// The former name of [`FileError::with_help`].
     #[doc(hidden)]
     #[must_use]
     pub fn mend(self, help: impl Into<LocalizableMessage>) -> Self {
-        self.help(help)
+        self.with_help(help)
     }
 }
 

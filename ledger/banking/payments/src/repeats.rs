@@ -33,7 +33,7 @@ use fen_book::payment_files::{BatchEntry, BatchFile};
 use parties::is_same_party;
 use remote::find_in_remote_files;
 use std::collections::BTreeSet;
-use window::Window;
+use window::ItemMatchWindow;
 
 /// Maximum number of remote files that are checked by querying the ledger.
 const REMOTE_FILES_MAX: usize = 64;
@@ -163,7 +163,7 @@ impl FileOverlap {
 ///
 /// # Errors
 /// See [`RunError`].
-pub fn find<'a>(
+pub fn find_duplicate_payments<'a>(
     ledger: &dyn PaymentLedger,
     file_dir: &FileStore,
     inspected: &FileInspection,
@@ -175,9 +175,9 @@ pub fn find<'a>(
     }
     let (mut found, mut remote_files) = (Vec::new(), BTreeSet::new());
     let mut overlaps = vec![FileOverlap::default(); files.len()];
-    let (mut items, mut count) = (Items::new(open()?), 0);
+    let (mut items, mut count) = (ItemReader::new(open()?), 0);
     loop {
-        let mut window = Window::read(&mut items, &inspected.file)?;
+        let mut window = ItemMatchWindow::read(&mut items, &inspected.file)?;
         if window.payments.is_empty() {
             break;
         }
@@ -186,7 +186,9 @@ pub fn find<'a>(
             let mut record = |confidence, duplicate| {
                 overlap.record(confidence, DuplicateMatch { file: file_index, ..duplicate }, &mut found);
             };
-            if !remote_files.contains(&file_index) && !window.compare(file_dir, entry, &mut record)? {
+            if !remote_files.contains(&file_index)
+                && !window.match_earlier_file(file_dir, entry, &mut record)?
+            {
                 remote_files.insert(file_index);
             }
         }
@@ -195,7 +197,7 @@ pub fn find<'a>(
     // Keep only the latest ones.
     let remote_files: Vec<u32> = remote_files.into_iter().rev().take(REMOTE_FILES_MAX).collect();
     if !remote_files.is_empty() {
-        let (files, items) = ((&*files, &*remote_files), Items::new(open()?));
+        let (files, items) = ((&*files, &*remote_files), ItemReader::new(open()?));
         let remote_matches = find_in_remote_files(ledger, files, inspected, items, (&found, &mut overlaps))?;
         found.extend(remote_matches);
         merge_matches(&mut found, &mut overlaps, count);
@@ -203,7 +205,7 @@ pub fn find<'a>(
     if found.is_empty() {
         return Ok(Duplicates::default());
     }
-    build_report(Items::new(open()?), &found, &files)
+    build_report(ItemReader::new(open()?), &found, &files)
 }
 
 /// Adds the likely duplicates from each earlier file that is the same list as the new file, then sorts by
@@ -218,7 +220,7 @@ fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], 
 
 /// Builds the report of duplicate and new items.
 fn build_report(
-    mut items: Items<'_>,
+    mut items: ItemReader<'_>,
     found: &[DuplicateMatch],
     files: &[BatchEntry],
 ) -> Result<Duplicates, RunError> {
@@ -294,13 +296,13 @@ fn earlier_files(
 }
 
 /// A sequential reader of a file's items.
-struct Items<'a> {
+struct ItemReader<'a> {
     source: Box<dyn ItemSource + 'a>,
     position: u64,
     block: String,
 }
 
-impl<'a> Items<'a> {
+impl<'a> ItemReader<'a> {
     fn new(source: Box<dyn ItemSource + 'a>) -> Self {
         Self { source, position: 0, block: String::new() }
     }

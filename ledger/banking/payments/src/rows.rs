@@ -2,9 +2,9 @@
 
 pub use crate::rules::FIELDS;
 
-use crate::item::{DUE, Item, LegacyIds, Operation, Party, Texts};
+use crate::item::{AMOUNT_DUE_SENTINEL, Item, ItemOperation, LegacyIds, Party, PayerTexts};
 use crate::reason::{ItemError, Reason};
-use crate::rules::{DateOrder, Rules};
+use crate::rules::{DateOrder, PaymentFileRules};
 use crate::values::{self, AmountSeparators, excerpt};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_messages::message;
@@ -16,7 +16,7 @@ use std::borrow::Cow;
 pub(crate) type FieldRow<'a> = [&'a str; FIELDS.len()];
 
 /// Returns the values that the rules specify for empty fields.
-pub(crate) fn defaults(rules: &Rules) -> FieldRow<'_> {
+pub(crate) fn defaults(rules: &PaymentFileRules) -> FieldRow<'_> {
     FIELDS.map(|field| rules.default_of(field))
 }
 
@@ -28,9 +28,9 @@ const NAME_CHARACTERS_MAX: usize = 140;
 
 /// Parses a row into an item. Errors are recorded in the item, so that it is rejected and the rest of the
 /// file is still processed.
-pub(crate) fn item(
+pub(crate) fn parse_item(
     row: &FieldRow<'_>,
-    rules: &Rules,
+    rules: &PaymentFileRules,
     separators: AmountSeparators,
     order: Option<DateOrder>,
 ) -> Item {
@@ -54,7 +54,7 @@ pub(crate) fn item(
         let message = format!("id '{}' {TRUNCATED_HINT}", excerpt(id));
         item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
-    match Operation::from_name(&canonical_name(act)) {
+    match ItemOperation::from_name(&canonical_name(act)) {
         Some(act) => item.operation = act,
         None => item.record_error(ItemError::new(
             Reason::OperationInvalid,
@@ -82,8 +82,8 @@ pub(crate) fn item(
     item.legacy_ids = Some(Box::new(former)).filter(|former| **former != LegacyIds::default());
     let currency = values::lenient_currency(currency);
     item.ledger = currency.as_ref().map_or(0, |currency| currency.number());
-    if amount.eq_ignore_ascii_case("due") && item.operation == Operation::Repay && currency.is_ok() {
-        item.amount = DUE;
+    if amount.eq_ignore_ascii_case("due") && item.operation == ItemOperation::Repay && currency.is_ok() {
+        item.amount = AMOUNT_DUE_SENTINEL;
     } else {
         item.parse_localized_amount(amount, &currency, separators);
     }
@@ -96,23 +96,23 @@ pub(crate) fn item(
         Err(error) => item.record_error(error),
     }
     let [.., remittance, debtor_name, creditor_name] = *row;
-    let is_number = |account: &str| number(account).is_some() || plain_number(account).is_some();
+    let is_number = |account: &str| parse_numeric_id(account).is_some() || plain_number(account).is_some();
     let party = |name: &str, account: &str| Party {
         name: truncate(name, NAME_CHARACTERS_MAX).to_owned(),
         account: if is_number(account) { String::new() } else { account.to_owned() },
     };
-    let texts = Texts {
+    let texts = PayerTexts {
         debtor: party(debtor_name, debit),
         creditor: party(creditor_name, credit),
-        remittance: lines(remittance),
-        ..Texts::default()
+        remittance: split_remittance_lines(remittance),
+        ..PayerTexts::default()
     };
-    item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
+    item.texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
     item
 }
 
 /// Returns the field for a column name, ignoring case and separators: `Debit Account` is `debit_account`.
-pub(crate) fn field(name: &str) -> Option<usize> {
+pub(crate) fn field_index(name: &str) -> Option<usize> {
     let normalize = |name: &str| canonical_name(name).replace([' ', '_', '-'], "");
     let exact = FIELDS.iter().position(|field| *field == name);
     exact.or_else(|| {
@@ -122,8 +122,8 @@ pub(crate) fn field(name: &str) -> Option<usize> {
 }
 
 /// Parses a numeric id. Programs that store entire columns as decimals write 1001.0.
-fn number(name: &str) -> Option<u128> {
-    values::id(name.strip_suffix(".0").unwrap_or(name))
+fn parse_numeric_id(name: &str) -> Option<u128> {
+    values::parse_id(name.strip_suffix(".0").unwrap_or(name))
 }
 
 /// The message for a number that a spreadsheet has truncated.
@@ -131,9 +131,9 @@ const TRUNCATED_HINT: &str = "was truncated by a spreadsheet: format the column 
      file again";
 
 /// Parses the id in a cell: a number, an IBAN, or a name in the bank's namespace.
-fn parse_id(name: &str, rules: &Rules) -> Option<u128> {
+fn parse_id(name: &str, rules: &PaymentFileRules) -> Option<u128> {
     let name = &*tidy(name);
-    if let Some(id) = number(name) {
+    if let Some(id) = parse_numeric_id(name) {
         return Some(id);
     }
     // 1.23E+15 is a longer number truncated by a spreadsheet, never a name.
@@ -142,10 +142,10 @@ fn parse_id(name: &str, rules: &Rules) -> Option<u128> {
     }
     // 1,001 is a spreadsheet's formatting of 1001, unless the bank uses its own names.
     if let Some((digits, IntegerFormat::Grouped(_))) = plain_number(name) {
-        return if rules.namespace.is_none() { values::id(&digits) } else { None };
+        return if rules.namespace.is_none() { values::parse_id(&digits) } else { None };
     }
     // An IBAN always maps to the same account, regardless of the bank's namespace.
-    values::lenient_iban(name).or_else(|| rules.id(name))
+    values::lenient_iban(name).or_else(|| rules.id_for_name(name))
 }
 
 /// Returns a hint for an invalid id: how a spreadsheet may have altered it, and the remedy.
@@ -161,7 +161,7 @@ fn spreadsheet_hint(name: &str) -> String {
 }
 
 /// Splits text into lines of 140 characters, as ISO 20022 requires.
-fn lines(text: &str) -> Vec<String> {
+fn split_remittance_lines(text: &str) -> Vec<String> {
     let characters: Vec<char> = text.chars().collect();
     characters.chunks(NAME_CHARACTERS_MAX).map(|line| line.iter().collect()).collect()
 }
@@ -334,7 +334,7 @@ pub(crate) fn parse_terms(
     }
     let invalid = |message: String| ItemError::new(Reason::Narrative, message);
     let percent = |text: &str| {
-        let parsed = Percent::parse(&rate(text));
+        let parsed = Percent::parse(&normalize_rate(text));
         parsed.ok_or_else(|| invalid(format!("'{}' is not a percentage: write it as 7.2", excerpt(text))))
     };
     let rate = match (annual, daily) {
@@ -364,7 +364,7 @@ pub(crate) fn parse_terms(
 
 /// Normalises a spreadsheet's rate to use a decimal point: `7,2 %` becomes 7.2. A comma before three digits
 /// may be a thousands separator.
-fn rate(text: &str) -> Cow<'_, str> {
+fn normalize_rate(text: &str) -> Cow<'_, str> {
     let text = text.trim_end_matches('%').trim_end();
     match text.split_once(',') {
         Some((integer, fraction)) if !fraction.contains('.') && (fraction.len() != 3 || integer == "0") => {
@@ -422,31 +422,34 @@ mod tests {
     #[test]
     fn column_names_ignore_case_and_separators() {
         for name in ["debit_account", "Debit Account", "DEBIT-ACCOUNT", " debitaccount"] {
-            assert_eq!(field(name), Some(5), "{name}");
+            assert_eq!(field_index(name), Some(5), "{name}");
         }
-        assert_eq!(field("debit"), None);
+        assert_eq!(field_index("debit"), None);
     }
 
     #[test]
     fn spreadsheet_formatted_number_is_not_a_name() {
-        let with_namespace = Rules::parse("namespace = \"bank\"").unwrap();
+        let with_namespace = PaymentFileRules::parse("namespace = \"bank\"").unwrap();
         for text in ["1,001", "1.001", "12,345,678", "1.23E+15"] {
             assert_eq!(parse_id(text, &with_namespace), None, "{text}");
         }
         assert_eq!(parse_id("1001.0", &with_namespace), Some(1_001));
         for text in ["1,001", "1.001", "1\u{a0}001"] {
-            assert_eq!(parse_id(text, &Rules::default()), Some(1_001), "{text}");
+            assert_eq!(parse_id(text, &PaymentFileRules::default()), Some(1_001), "{text}");
         }
-        assert_eq!(parse_id("1.23E+15", &Rules::default()), None);
+        assert_eq!(parse_id("1.23E+15", &PaymentFileRules::default()), None);
         assert!(
             parse_id("1234.56.78903", &with_namespace).is_some()
                 && parse_id("E15", &with_namespace).is_some(),
             "these are names"
         );
-        assert!(parse_id("Anna", &with_namespace).is_some() && parse_id("Anna", &Rules::default()).is_none());
+        assert!(
+            parse_id("Anna", &with_namespace).is_some()
+                && parse_id("Anna", &PaymentFileRules::default()).is_none()
+        );
         // Another system may store an accent as a separate combining character.
         assert_eq!(parse_id("Jo\u{308}rg", &with_namespace), parse_id("J\u{f6}rg", &with_namespace));
         let iban = values::iban_account("DE89370400440532013000").ok();
-        assert_eq!(parse_id("DE89 3704 0044 0532 0130 00", &Rules::default()), iban);
+        assert_eq!(parse_id("DE89 3704 0044 0532 0130 00", &PaymentFileRules::default()), iban);
     }
 }

@@ -38,7 +38,7 @@ pub const FIELDS: [&str; 17] = [
 /// The rules as written in TOML. The bundled example, `ops/examples/batch.toml`, explains each key.
 #[derive(Deserialize, Clone, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
-pub struct Rules {
+pub struct PaymentFileRules {
     /// The namespace in which non-numeric account and loan names are mapped to ids. Without it, such names
     /// are rejected.
     pub namespace: Option<String>,
@@ -49,7 +49,7 @@ pub struct Rules {
     /// Settings for plain transfers.
     pub transfer: TransferRule,
     /// Settings for accounts that are opened automatically when a payment arrives for them.
-    pub open: Option<OpenRule>,
+    pub open: Option<AutoOpenAccountRule>,
     /// Maker-checker approval.
     pub release: ApprovalRule,
     /// Date handling.
@@ -142,7 +142,7 @@ impl Default for TransferRule {
 /// Settings for accounts that are opened automatically when a payment arrives for them.
 #[derive(Deserialize, Clone, Debug)]
 #[serde(deny_unknown_fields)]
-pub struct OpenRule {
+pub struct AutoOpenAccountRule {
     /// The account code in the bank's chart of accounts.
     pub code: u16,
     /// The account flags, named as in `fen exec`.
@@ -162,7 +162,7 @@ pub struct ApprovalRule {
 /// The handling of items dated in the past.
 #[derive(Deserialize, Clone, Copy, Default, PartialEq, Eq, Debug)]
 #[serde(rename_all = "snake_case")]
-pub enum PastDates {
+pub enum PastDatePolicy {
     /// The item is executed on the current business date.
     #[default]
     Today,
@@ -177,7 +177,7 @@ pub enum PastDates {
 #[serde(deny_unknown_fields, default)]
 pub struct DateRule {
     /// The handling of items dated in the past.
-    pub past: PastDates,
+    pub past: PastDatePolicy,
     /// The cut-off time (`16:30`) in the bank's time zone. A file received later on the business date is
     /// executed on the next business day.
     pub cut_off: Option<String>,
@@ -211,7 +211,7 @@ impl CollectRule {
     }
 }
 
-impl Rules {
+impl PaymentFileRules {
     /// Parses and validates rules.
     ///
     /// # Errors
@@ -256,7 +256,7 @@ impl Rules {
         self.cut_off_minutes()?;
         self.holidays()?;
         if let Some(above) = &self.release.above {
-            crate::item::Sum::parse(above)
+            crate::item::ControlSum::parse(above)
                 .ok_or_else(|| format!("release.above: '{above}' is not an amount"))?;
         }
         if !(-12..=14).contains(&self.dates.zone_hours) {
@@ -275,16 +275,16 @@ impl Rules {
     }
 
     /// Returns the id that a name maps to.
-    pub(crate) fn id(&self, name: &str) -> Option<u128> {
-        if let Some(id) = values::id(name) {
+    pub(crate) fn id_for_name(&self, name: &str) -> Option<u128> {
+        if let Some(id) = values::parse_id(name) {
             return Some(id);
         }
-        let namespace = self.uuid().filter(|_| !name.is_empty())?;
+        let namespace = self.namespace_uuid().filter(|_| !name.is_empty())?;
         Some(Uuid::new_v5(&namespace, normalize(name).as_bytes()).as_u128())
     }
 
     /// Returns the UUID namespace in which names are mapped to ids.
-    fn uuid(&self) -> Option<Uuid> {
+    fn namespace_uuid(&self) -> Option<Uuid> {
         let name = self.namespace.as_deref()?;
         let derive_from_name = || Uuid::new_v5(&Uuid::NAMESPACE_OID, normalize(name).as_bytes());
         Some(Uuid::parse_str(name).unwrap_or_else(|_| derive_from_name()))
@@ -292,7 +292,7 @@ impl Rules {
 
     /// Returns the ids that earlier releases derived from an IBAN. Empty for any other name.
     pub(crate) fn former_ids(&self, name: &str) -> Vec<u128> {
-        let namespace = self.uuid().filter(|_| values::lenient_iban(name).is_some());
+        let namespace = self.namespace_uuid().filter(|_| values::lenient_iban(name).is_some());
         namespace.map(|namespace| legacy_ids(&namespace, &normalize(name))).unwrap_or_default()
     }
 
@@ -318,8 +318,8 @@ impl Rules {
     }
 
     /// Returns whether a file with this total needs maker-checker approval.
-    pub fn needs_approval(&self, sum: crate::item::Sum) -> bool {
-        let above = self.release.above.as_deref().and_then(crate::item::Sum::parse);
+    pub fn needs_approval(&self, sum: crate::item::ControlSum) -> bool {
+        let above = self.release.above.as_deref().and_then(crate::item::ControlSum::parse);
         above.is_some_and(|above| sum > above)
     }
 
@@ -373,7 +373,7 @@ impl Rules {
         let offset =
             name.strip_prefix('+').map(|text| (1, text)).or(name.strip_prefix('-').map(|text| (-1, text)));
         let zone = match offset {
-            Some((sign, text)) => minutes(text)
+            Some((sign, text)) => parse_minute_of_day(text)
                 .and_then(|minutes| Offset::from_seconds(sign * i32::from(minutes) * 60).ok())
                 .map(TimeZone::fixed),
             None => TimeZone::get(name).ok(),
@@ -406,7 +406,7 @@ impl Rules {
     /// Returns the cut-off time in minutes since midnight.
     fn cut_off_minutes(&self) -> Result<Option<u16>, String> {
         let Some(cut_off) = &self.dates.cut_off else { return Ok(None) };
-        minutes(cut_off)
+        parse_minute_of_day(cut_off)
             .map(Some)
             .ok_or_else(|| format!("dates.cut_off: '{cut_off}' is not a time like 16:30"))
     }
@@ -439,7 +439,7 @@ fn normalize(text: &str) -> String {
 }
 
 /// Parses a time such as `16:30` into minutes since midnight.
-fn minutes(text: &str) -> Option<u16> {
+fn parse_minute_of_day(text: &str) -> Option<u16> {
     let (hours, minutes) = text.split_once(':')?;
     let (hours, minutes): (u16, u16) = (hours.parse().ok()?, minutes.parse().ok()?);
     (hours < 24 && minutes < 60).then_some(hours * 60 + minutes)
@@ -451,22 +451,30 @@ mod tests {
 
     #[test]
     fn errors_name_the_invalid_setting() {
-        assert!(Rules::parse("colour = 1").unwrap_err().contains("colour"));
-        assert!(Rules::parse("[every]\nshoe = \"1\"").unwrap_err().contains("'shoe' is not a field"));
-        assert!(Rules::parse("[dates]\ncut_off = \"25:00\"").unwrap_err().contains("cut_off"));
-        assert!(Rules::parse("[open]\ncode = 1\nflags = [\"linked\"]").unwrap_err().contains("linked"));
-        assert!(Rules::parse("[release]\nabove = \"x\"").unwrap_err().contains("release.above"));
-        assert!(Rules::parse("[open]\ncode = \"2001\"").unwrap_err().ends_with("write it without quotes"));
-        assert!(Rules::parse("[csv]\ndates = \"x\"").unwrap_err().contains("dd/mm/yyyy"));
-        assert!(Rules::parse("[dates]\nweekend = [\"Saturday\"]").is_ok());
-        assert_eq!(Rules::parse("").unwrap().transfer.code, 1);
+        assert!(PaymentFileRules::parse("colour = 1").unwrap_err().contains("colour"));
+        assert!(
+            PaymentFileRules::parse("[every]\nshoe = \"1\"").unwrap_err().contains("'shoe' is not a field")
+        );
+        assert!(PaymentFileRules::parse("[dates]\ncut_off = \"25:00\"").unwrap_err().contains("cut_off"));
+        assert!(
+            PaymentFileRules::parse("[open]\ncode = 1\nflags = [\"linked\"]").unwrap_err().contains("linked")
+        );
+        assert!(PaymentFileRules::parse("[release]\nabove = \"x\"").unwrap_err().contains("release.above"));
+        assert!(
+            PaymentFileRules::parse("[open]\ncode = \"2001\"")
+                .unwrap_err()
+                .ends_with("write it without quotes")
+        );
+        assert!(PaymentFileRules::parse("[csv]\ndates = \"x\"").unwrap_err().contains("dd/mm/yyyy"));
+        assert!(PaymentFileRules::parse("[dates]\nweekend = [\"Saturday\"]").is_ok());
+        assert_eq!(PaymentFileRules::parse("").unwrap().transfer.code, 1);
     }
 
     #[test]
     fn file_after_cut_off_moves_to_next_business_day() {
         let rules =
             "[dates]\ncut_off = \"16:30\"\nweekend = [\"saturday\", \"sunday\"]\ndays_off = [\"2026-10-05\"]";
-        let rules = Rules::parse(rules).unwrap();
+        let rules = PaymentFileRules::parse(rules).unwrap();
         let day = |text: &str| Day::parse(text).unwrap();
         let (thursday, friday) = (day("2026-10-01"), day("2026-10-02"));
         let half_past_four = 16 * 60 + 30;
@@ -488,13 +496,13 @@ mod tests {
             "a weekend and a holiday"
         );
         assert_eq!(rules.earliest_business_day(day("2026-10-03"), (friday, 0)), day("2026-10-06"));
-        assert!(Rules::parse("[dates]\nweekend = [\"sun\"]").unwrap_err().contains("'sun'"));
+        assert!(PaymentFileRules::parse("[dates]\nweekend = [\"sun\"]").unwrap_err().contains("'sun'"));
     }
 
     #[test]
     fn zones_support_half_hour_offsets_and_dst() {
         let local_time_at = |rules: &str, instant: &str| {
-            let rules = Rules::parse(&format!("[dates]\n{rules}")).unwrap();
+            let rules = PaymentFileRules::parse(&format!("[dates]\n{rules}")).unwrap();
             let (day, minute) = rules.local_time(instant.parse::<Timestamp>().unwrap().as_second());
             format!("{day} {:02}:{:02}", minute / 60, minute % 60)
         };
@@ -505,15 +513,21 @@ mod tests {
         assert_eq!(local_time_at("zone = \"-03:30\"", "2026-03-02T03:00:00Z"), "2026-03-01 23:30");
         assert_eq!(local_time_at("zone_hours = 8", "2026-03-02T18:00:00Z"), "2026-03-03 02:00");
         assert_eq!(local_time_at("", "2026-03-02T18:00:00Z"), "2026-03-02 18:00");
-        assert!(Rules::parse("[dates]\nzone = \"Mars\"").unwrap_err().contains("'Mars'"));
-        assert!(Rules::parse("[dates]\nzone = \"+08:00\"\nzone_hours = 8").unwrap_err().contains("not both"));
+        assert!(PaymentFileRules::parse("[dates]\nzone = \"Mars\"").unwrap_err().contains("'Mars'"));
+        assert!(
+            PaymentFileRules::parse("[dates]\nzone = \"+08:00\"\nzone_hours = 8")
+                .unwrap_err()
+                .contains("not both")
+        );
     }
 
     #[test]
     fn names_become_ids_only_under_a_namespace() {
-        assert_eq!(Rules::default().id("7"), Some(7));
-        assert_eq!(Rules::default().id("Anna"), None);
-        let with_namespace = Rules::parse("namespace = \"bank\"").unwrap();
-        assert!(with_namespace.id("Anna").is_some_and(|id| Some(id) != with_namespace.id("Bo")));
+        assert_eq!(PaymentFileRules::default().id_for_name("7"), Some(7));
+        assert_eq!(PaymentFileRules::default().id_for_name("Anna"), None);
+        let with_namespace = PaymentFileRules::parse("namespace = \"bank\"").unwrap();
+        assert!(
+            with_namespace.id_for_name("Anna").is_some_and(|id| Some(id) != with_namespace.id_for_name("Bo"))
+        );
     }
 }

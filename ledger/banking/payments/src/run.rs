@@ -7,7 +7,7 @@
 //!
 //! **All or nothing.** An atomic file is sent as one linked command if it fits. A larger one takes two
 //! passes: the first reserves every item, the registry then decides once whether to post or void them all,
-//! and the second pass applies that decision. See `ItemPass`.
+//! and the second pass applies that decision. See `ItemAction`.
 //!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
@@ -17,14 +17,14 @@ mod collect;
 
 use crate::booking_dates::{self, LateArrival};
 use crate::ids::FileIds;
-use crate::item::{DUE, FileElement, Item, ItemSource, Operation, Sum};
+use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileElement, Item, ItemOperation, ItemSource};
 use crate::item_hash::hash;
-use crate::item_outcomes::Spool;
+use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{BatchLimits, ItemCommands, LedgerError, PaymentLedger, PendingOutcomes};
 use crate::outcome::{IsoStatus, ItemStatus, Outcome};
-use crate::plan::Planner;
+use crate::plan::ItemCommandBuilder;
 use crate::reason::{FileError, Reason};
-use crate::rules::{PastDates, Rules};
+use crate::rules::{PastDatePolicy, PaymentFileRules};
 use crate::throttle::Throttle;
 pub(crate) use collect::is_attempt;
 use collect::is_insufficient_funds;
@@ -91,7 +91,7 @@ pub struct FileRun<'a> {
     /// The file's entry in the registry.
     pub entry: &'a BatchEntry,
     /// The rules under which the file was accepted.
-    pub rules: &'a Rules,
+    pub rules: &'a PaymentFileRules,
     /// The duplicate items found by validation, unless the item source marks them itself.
     pub duplicates: &'a HashSet<u64>,
     /// The date to use if the ledger has no business date.
@@ -113,7 +113,7 @@ pub struct RunResult {
 
 /// The action that a run applies to each item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum ItemPass {
+enum ItemAction {
     /// Executes the item as requested.
     Execute,
     /// Reserves the item's funds, stopping at the first failed reservation.
@@ -125,7 +125,7 @@ enum ItemPass {
     Void,
 }
 
-impl ItemPass {
+impl ItemAction {
     fn of(entry: &BatchEntry) -> Self {
         match (entry.file.acceptance, entry.state) {
             (Acceptance::Held, BatchState::Posts) => Self::Post,
@@ -198,9 +198,9 @@ struct InFlight<'a> {
 pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     pub(crate) books: &'a B,
     pub(crate) job: &'a FileRun<'a>,
-    pub(crate) planner: Planner<'a>,
-    spool: &'a mut Spool,
-    pass: ItemPass,
+    pub(crate) planner: ItemCommandBuilder<'a>,
+    spool: &'a mut OutcomeFile,
+    pass: ItemAction,
     limits: BatchLimits,
     chunk: Chunk,
     in_flight: VecDeque<InFlight<'a>>,
@@ -223,7 +223,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
     books: &B,
     job: &FileRun<'_>,
     source: &mut dyn ItemSource,
-    spool: &mut Spool,
+    spool: &mut OutcomeFile,
     on_progress: &mut dyn FnMut(&BatchProgress),
 ) -> Result<RunResult, RunError> {
     let business_date = books.business_date()?;
@@ -231,7 +231,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
     let today = business_date.and_then(|date| Day::from_number(date.get()));
     let today = today.unwrap_or_else(|| booking_dates::initial_business_date(file, job.rules, job.today));
     let open_flags = job.rules.open_flags().map_err(LedgerError::Other)?;
-    let planner = Planner {
+    let planner = ItemCommandBuilder {
         rules: job.rules,
         ids: FileIds::from_key(file.key),
         today,
@@ -243,7 +243,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
         job,
         planner,
         spool,
-        pass: ItemPass::of(job.entry),
+        pass: ItemAction::of(job.entry),
         limits: books.batch_limits(),
         holidays: job.rules.holidays().map_err(LedgerError::Other)?,
         chunk: Chunk::default(),
@@ -265,7 +265,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
     let mut position = 0;
     while let Some(element) = source.next_element()? {
         let FileElement::Item(item) = element else { continue };
-        run.item(item, position)?;
+        run.process_item(item, position)?;
         position += 1;
         if run.chunk.is_full(file.acceptance, run.limits) {
             run.send()?;
@@ -294,17 +294,17 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// atomic file cannot be reserved.
     fn must_stop(&self) -> bool {
         let is_rejected =
-            self.pass == ItemPass::Hold && (self.progress.refused > 0 || self.state.is_decided());
+            self.pass == ItemAction::Hold && (self.progress.refused > 0 || self.state.is_decided());
         is_rejected || (self.state == BatchState::Cancelled && !self.was_cancelled())
     }
 
     /// Adds an item to the chunk, unless it already has an outcome.
-    fn item(&mut self, item: Item, position: u64) -> Result<(), RunError> {
+    fn process_item(&mut self, item: Item, position: u64) -> Result<(), RunError> {
         let previous = self.spool.get(position)?;
         let is_duplicate = item.id_in_file().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
             self.job.duplicates.contains(&hash(name)) && !self.seen_duplicates.insert(name.to_owned())
         });
-        let is_already_held = self.pass == ItemPass::Hold && previous.status == ItemStatus::Held;
+        let is_already_held = self.pass == ItemAction::Hold && previous.status == ItemStatus::Held;
         if previous.is_final() || is_already_held {
             self.tally(item.ledger, &previous);
             return Ok(());
@@ -324,7 +324,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Returns the outcome implied by an item's date, if it is not yet due or is too late.
     fn outcome_by_date(&mut self, item: &Item) -> Option<Outcome> {
-        let (requested, rejects_past) = (item.on?, self.job.rules.dates.past == PastDates::Refuse);
+        let (requested, rejects_past) = (item.on?, self.job.rules.dates.past == PastDatePolicy::Refuse);
         let rolled = self.holidays.rolled(requested);
         // An item that only waits for the next business day is not late on that day.
         let arrival = self.job.late_arrival.filter(|arrival| !rejects_past || rolled >= arrival.received_on);
@@ -341,7 +341,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Adds an item to the command. A command holds one kind of item and is sent when the kind changes, which
     /// preserves the file's order.
     fn enqueue(&mut self, item: Item, position: u64, previous: Outcome) -> Result<(), RunError> {
-        let is_transfer = item.operation == Operation::Transfer;
+        let is_transfer = item.operation == ItemOperation::Transfer;
         let kind_changes = if is_transfer {
             !self.chunk.loan_operations.is_empty()
         } else {
@@ -351,28 +351,28 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.send()?;
         }
         self.chunk.openings.extend(self.planner.account_to_open(&item));
-        let sent_item = SentItem { id: self.planner.ids.item(&item, position), position, previous, item };
+        let sent_item = SentItem { id: self.planner.ids.item_id(&item, position), position, previous, item };
         if previous.status == ItemStatus::Short {
             self.chunk.entries.push(ChunkItem::Retry(sent_item));
             return Ok(());
         }
         let (planner, source_item) = (&self.planner, &sent_item.item);
         match self.pass {
-            ItemPass::Execute if is_transfer => {
+            ItemAction::Execute if is_transfer => {
                 self.chunk.transfers.push(planner.transfer(source_item, sent_item.id));
             }
-            ItemPass::Execute => self.chunk.loan_operations.push(planner.loan_command(
+            ItemAction::Execute => self.chunk.loan_operations.push(planner.loan_command(
                 source_item,
                 sent_item.id,
                 source_item.amount,
             )),
-            ItemPass::Hold => self.chunk.transfers.push(planner.hold(source_item, sent_item.id)),
-            ItemPass::Post => self.chunk.transfers.push(planner.post(source_item, sent_item.id)),
-            ItemPass::Void => {
+            ItemAction::Hold => self.chunk.transfers.push(planner.hold(source_item, sent_item.id)),
+            ItemAction::Post => self.chunk.transfers.push(planner.post(source_item, sent_item.id)),
+            ItemAction::Void => {
                 if previous.status == ItemStatus::Open {
                     self.chunk.pre_holds.push(planner.hold(source_item, sent_item.id));
                 }
-                self.chunk.transfers.push(Planner::void(sent_item.id));
+                self.chunk.transfers.push(ItemCommandBuilder::void(sent_item.id));
             }
         }
         self.chunk.entries.push(ChunkItem::Requested(sent_item));
@@ -411,7 +411,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             self.settle_one()?;
         }
         if self.last_report.elapsed() >= REPORT_INTERVAL {
-            self.report(Next::GoesOn)?;
+            self.report_progress(Next::GoesOn)?;
         }
         self.pace.pause(|| books.command_count());
         Ok(())
@@ -459,7 +459,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             }
             // The loan records the amounts collected by later attempts.
             ChunkItem::Requested(requested_ids)
-                if requested_ids.item.operation == Operation::Repay && is_collected =>
+                if requested_ids.item.operation == ItemOperation::Repay && is_collected =>
             {
                 ChunkItem::Retry(requested_ids)
             }
@@ -493,7 +493,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                 ChunkItem::Requested(sent_item) => {
                     let result = results.next().expect("a reply has one result per event");
                     let is_held_again =
-                        self.pass == ItemPass::Void && sent_item.previous.status == ItemStatus::Open;
+                        self.pass == ItemAction::Void && sent_item.previous.status == ItemStatus::Open;
                     let hold = if is_held_again { held.next().map(|result| result.status) } else { None };
                     (sent_item.position, sent_item.item.ledger, self.outcome(&sent_item, result, hold)?)
                 }
@@ -516,12 +516,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let (status, timestamp) = (result.status, result.timestamp);
         let rule = self.job.rules.collect;
         let is_settled = status.iso_status() == IsoStatus::Settled;
-        if sent_item.item.amount == DUE {
+        if sent_item.item.amount == AMOUNT_DUE_SENTINEL {
             // If the account is now empty, it may have covered only part of the amount due.
             let is_open = is_insufficient_funds(status)
                 || (is_settled
                     && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
-            if self.pass == ItemPass::Execute && rule.allows_partial_or_retry() && is_open {
+            if self.pass == ItemAction::Execute && rule.allows_partial_or_retry() && is_open {
                 let outcome = self.collect(sent_item)?;
                 // The first attempt is the latest collection, unless more was collected since.
                 let first_is_latest = is_settled && outcome.timestamp.is_zero();
@@ -530,18 +530,18 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             return self.due_repayment_outcome(sent_item, status, timestamp);
         }
         match self.pass {
-            ItemPass::Execute
+            ItemAction::Execute
                 if is_insufficient_funds(status)
-                    && sent_item.item.operation == Operation::Repay
+                    && sent_item.item.operation == ItemOperation::Repay
                     && rule.allows_partial_or_retry() =>
             {
                 return self.collect(sent_item);
             }
-            ItemPass::Hold if is_settled => {
+            ItemAction::Hold if is_settled => {
                 return Ok(Outcome { status: ItemStatus::Held, timestamp, moved: 0 });
             }
-            ItemPass::Execute | ItemPass::Hold | ItemPass::Post => {}
-            ItemPass::Void => {
+            ItemAction::Execute | ItemAction::Hold | ItemAction::Post => {}
+            ItemAction::Void => {
                 let batch_status = if self.job.entry.cancelled_by.is_empty() {
                     ItemStatus::Rejected(Reason::SettlementFailed)
                 } else {
@@ -583,7 +583,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         }
         // With several currencies this is a control sum, like the file's own.
         let moved = if self.job.entry.file.ledger.is_zero() {
-            Sum::of(outcome.moved, ledger).unwrap_or_default().0
+            ControlSum::of(outcome.moved, ledger).unwrap_or_default().0
         } else {
             outcome.moved
         };
@@ -592,7 +592,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Syncs the outcomes and then reports to the registry, so that the registry is never ahead of durable
     /// state.
-    fn report(&mut self, next: Next) -> Result<(), RunError> {
+    fn report_progress(&mut self, next: Next) -> Result<(), RunError> {
         self.spool.sync()?;
         let command = BatchOrder::Report { key: self.job.entry.file.key, progress: self.progress, next };
         self.send_to_registry(&command)?;
@@ -618,17 +618,17 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             Some(day) => Next::WaitsFor(BusinessDate::new(day.number())),
             None => Next::Done,
         };
-        if self.pass == ItemPass::Hold && self.next_due_on.is_none() {
-            self.decide()?;
+        if self.pass == ItemAction::Hold && self.next_due_on.is_none() {
+            self.decide_post_or_void()?;
         } else {
-            self.report(next)?;
+            self.report_progress(next)?;
         }
         Ok(RunResult { state: self.state, progress: self.progress, next_on: self.next_due_on })
     }
 
     /// Decides whether to post or void after the reservation pass. The first decision to reach the registry
     /// wins, whichever run sent it.
-    fn decide(&mut self) -> Result<(), RunError> {
+    fn decide_post_or_void(&mut self) -> Result<(), RunError> {
         self.spool.sync()?;
         if self.state.is_decided() || self.state.has_ended() {
             return Ok(());

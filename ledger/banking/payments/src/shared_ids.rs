@@ -6,8 +6,8 @@
 //! The first item with a given id uses it unchanged in the ledger, as the only accepted item did before
 //! release 0.3.0. **Limits.** Memory use grows with the number of ids that occur more than once in a file.
 
-use crate::item::{FileElement, Format, Item, ItemSource};
-use crate::item_hash::{full_hash, hash, instruction};
+use crate::item::{FileElement, Item, ItemSource, PaymentFileFormat};
+use crate::item_hash::{distinct_instruction_id, full_hash, hash};
 use crate::reason::{FileError, ItemError, Reason};
 use fen_messages::message;
 use std::collections::HashSet;
@@ -15,13 +15,13 @@ use std::collections::HashSet;
 /// Returns the qualifier that distinguishes items with the same id: the instruction id and the block id. It
 /// is empty if the item has neither.
 pub(crate) fn qualifier(item: &Item, block: &str) -> String {
-    let instruction = instruction(item);
+    let instruction = distinct_instruction_id(item);
     if instruction.is_empty() && block.is_empty() { String::new() } else { format!("{instruction}\0{block}") }
 }
 
 /// Hashes of the ids that occur more than once in a file.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct SharedIds {
+pub(crate) struct RepeatedIdHashes {
     /// End-to-end ids.
     pub(crate) names: HashSet<u64>,
     /// The ids that also repeat with the same instruction and block. `None` if the file was accepted by a
@@ -32,18 +32,18 @@ pub(crate) struct SharedIds {
 /// An item source that marks each item whose id was used by an earlier item.
 pub(crate) struct Disambiguator<S> {
     source: S,
-    shared: SharedIds,
+    shared: RepeatedIdHashes,
     seen: HashSet<String>,
     seen_qualified: HashSet<String>,
     block: String,
 }
 
 impl<S: ItemSource> Disambiguator<S> {
-    pub(crate) fn new(source: S, shared: SharedIds) -> Self {
+    pub(crate) fn new(source: S, shared: RepeatedIdHashes) -> Self {
         Self { source, shared, seen: HashSet::new(), seen_qualified: HashSet::new(), block: String::new() }
     }
 
-    fn item(&mut self, item: &mut Item) {
+    fn mark_if_id_repeated(&mut self, item: &mut Item) {
         let Some(name) = item.id_in_file().map(str::to_owned) else { return };
         if !self.shared.names.contains(&hash(&name)) {
             return;
@@ -73,13 +73,13 @@ impl<S: ItemSource> ItemSource for Disambiguator<S> {
         let mut element = self.source.next_element()?;
         match &mut element {
             Some(FileElement::Block(block)) => self.block.clone_from(&block.id),
-            Some(FileElement::Item(item)) => self.item(item),
+            Some(FileElement::Item(item)) => self.mark_if_id_repeated(item),
             Some(FileElement::Header(_)) | None => {}
         }
         Ok(element)
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
 
@@ -91,19 +91,22 @@ impl<S: ItemSource> ItemSource for Disambiguator<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::check;
+    use crate::check::validate_file;
     use crate::ids::FileIds;
     use crate::open::open;
-    use crate::rules::Rules;
+    use crate::rules::PaymentFileRules;
 
     const LIST: &str = "id,instruction_id,act,debit_account,credit_account,amount,currency\n\
                         LOHN,1,transfer,1,2,5.00,EUR\nLOHN,2,transfer,1,3,5.00,EUR\nLOHN,2,transfer,1,3,5.00,EUR\nB,,transfer,1,2,5.00,EUR\n";
 
     fn items(duplicates: Option<HashSet<u64>>) -> Vec<Item> {
-        let rules = Rules::default();
-        let names = check(&mut open(LIST.as_bytes(), &rules).unwrap(), &mut |_| {}).unwrap().shared_ids;
-        let mut source =
-            Disambiguator::new(open(LIST.as_bytes(), &rules).unwrap(), SharedIds { names, duplicates });
+        let rules = PaymentFileRules::default();
+        let names =
+            validate_file(&mut open(LIST.as_bytes(), &rules).unwrap(), &mut |_| {}).unwrap().shared_ids;
+        let mut source = Disambiguator::new(
+            open(LIST.as_bytes(), &rules).unwrap(),
+            RepeatedIdHashes { names, duplicates },
+        );
         let mut items = Vec::new();
         while let Some(element) = source.next_element().unwrap() {
             if let FileElement::Item(item) = element {
@@ -115,15 +118,18 @@ mod tests {
 
     #[test]
     fn distinct_instruction_ids_are_separate_payments() {
-        let checked = check(&mut open(LIST.as_bytes(), &Rules::default()).unwrap(), &mut |_| {}).unwrap();
+        let checked =
+            validate_file(&mut open(LIST.as_bytes(), &PaymentFileRules::default()).unwrap(), &mut |_| {})
+                .unwrap();
         assert_eq!((checked.shared_ids.len(), checked.duplicates.len()), (1, 1));
         let parsed = items(Some(checked.duplicates));
         let names = FileIds::new("party", "M");
-        let ids: Vec<u128> = (0..).zip(&parsed).map(|(position, item)| names.item(item, position)).collect();
+        let ids: Vec<u128> =
+            (0..).zip(&parsed).map(|(position, item)| names.item_id(item, position)).collect();
         let legacy_item = Item { end_to_end_id: "LOHN".to_owned(), ..Item::default() };
         assert_eq!(
             ids[0],
-            names.item(&legacy_item, 0),
+            names.item_id(&legacy_item, 0),
             "the first item keeps the id that earlier releases used"
         );
         assert_ne!(ids[0], ids[1]);

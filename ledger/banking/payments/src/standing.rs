@@ -13,16 +13,16 @@
 
 use crate::file_store::{FileStore, FileStoreError, Submission};
 use crate::ids::FileIds;
-use crate::item::{DUE, FileElement, Item, Operation, Texts};
+use crate::item::{AMOUNT_DUE_SENTINEL, FileElement, Item, ItemOperation, PayerTexts};
 use crate::ledger::PaymentLedger;
 use crate::normalize_id::normalize_id;
 use crate::open::open;
 use crate::reason::{FileError, Reason};
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
 use crate::texts::{INITIATOR, InstructionTextWriter, RemittanceStore};
-use crate::values::{currency_code, format_id, money};
+use crate::values::{currency_code, format_id, format_money};
 use fen_book::payment_files::{BatchFile, BatchOrder, BatchStatus, Instruction, Which};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period};
@@ -49,11 +49,11 @@ pub struct Recurrence {
 ///
 /// # Errors
 /// See [`RunError`]. Repeating the call resumes the work.
-pub fn register(
+pub fn register_standing_instructions(
     books: &dyn PaymentLedger,
     file_store: &FileStore,
     remittance_store: &mut RemittanceStore,
-    (file, rules): (File, &Rules),
+    (file, rules): (File, &PaymentFileRules),
     (recurrence, today): (&Recurrence, Day),
 ) -> Result<RegistrationSummary, RunError> {
     let mut source = open(BufReader::new(file), rules)?;
@@ -72,7 +72,7 @@ pub fn register(
             continue;
         };
         let name = item.id_in_file().unwrap_or_default();
-        let mut requested = match instruction(item, recurrence, rules, today) {
+        let mut requested = match item_to_instruction(item, recurrence, rules, today) {
             Ok(requested) => requested,
             Err(reason) => {
                 summary.rejected.push((name.to_owned(), reason));
@@ -115,16 +115,16 @@ fn is_same_payment(one: &Instruction, other: &Instruction) -> bool {
 }
 
 /// Converts an item to an instruction, or returns the reason why it cannot be one.
-fn instruction(
+fn item_to_instruction(
     item: &Item,
     recurrence: &Recurrence,
-    rules: &Rules,
+    rules: &PaymentFileRules,
     today: Day,
 ) -> Result<Instruction, String> {
     if let Some(error) = &item.error {
         return Err(error.to_string());
     }
-    if item.operation == Operation::Disburse {
+    if item.operation == ItemOperation::Disburse {
         return Err(
             "a loan disbursement cannot recur: only transfers and repayments can be standing instructions"
                 .to_owned(),
@@ -141,13 +141,13 @@ fn instruction(
     if first_on < today {
         return Err(format!("its first date, {first_on}, is in the past: the business date is {today}"));
     }
-    let is_transfer = item.operation == Operation::Transfer;
+    let is_transfer = item.operation == ItemOperation::Transfer;
     Ok(Instruction {
         name: item.id_in_file().unwrap_or_default().to_owned(),
         debit_account_id: AccountId::new(item.debit),
         credit_account_id: AccountId::new(if is_transfer { item.credit } else { 0 }),
         loan_id: if is_transfer { 0 } else { item.loan_id },
-        amount: Some(Amount::new(item.amount)).filter(|_| item.amount != DUE),
+        amount: Some(Amount::new(item.amount)).filter(|_| item.amount != AMOUNT_DUE_SENTINEL),
         ledger: LedgerCode::new(item.ledger),
         first_on: BusinessDate::new(first_on.number()),
         every: recurrence.every,
@@ -162,18 +162,23 @@ fn instruction(
 ///
 /// # Errors
 /// See [`RunError`]. Repeating the call resumes the work.
-pub fn enter_days(
+pub fn register_due_files(
     books: &dyn PaymentLedger,
     file_store: &FileStore,
     remittance_store: &mut RemittanceStore,
-    (rules, rules_text): (&Rules, &str),
+    (rules, rules_text): (&PaymentFileRules, &str),
     today: Day,
 ) -> Result<Option<Day>, RunError> {
     loop {
         let current = books.standing_instructions(Which::OfDay)?;
         let started = Day::from_number(current.begun.get()).filter(|_| !current.found.is_empty());
         if let Some(day) = started {
-            enter((books, file_store), remittance_store, (rules, rules_text), (day, &current.found))?;
+            register_file_for_day(
+                (books, file_store),
+                remittance_store,
+                (rules, rules_text),
+                (day, &current.found),
+            )?;
         }
         let next = current.next_on.and_then(|next| Day::from_number(next.get()));
         let Some(due) = next.filter(|next| *next <= today) else { return Ok(next) };
@@ -182,10 +187,10 @@ pub fn enter_days(
 }
 
 /// Generates and enters one day's file, unless it is already stored locally or has finished.
-fn enter(
+fn register_file_for_day(
     (books, file_store): (&dyn PaymentLedger, &FileStore),
     remittance_store: &mut RemittanceStore,
-    rules: (&Rules, &str),
+    rules: (&PaymentFileRules, &str),
     (day, due_instructions): (Day, &[Instruction]),
 ) -> Result<(), RunError> {
     let message_id = format!("STANDING-{day}");
@@ -194,10 +199,10 @@ fn enter(
     if entry.is_some_and(|entry| entry.state.has_ended() || file_store.find(&entry).is_ok()) {
         return Ok(());
     }
-    let path = file_store.draft(&format!("{message_id}.ndjson"))?;
+    let path = file_store.draft_path(&format!("{message_id}.ndjson"))?;
     let disk_error = |error| FileStoreError::Io(path.clone(), error);
     let mut out = BufWriter::new(std::fs::File::create(&path).map_err(disk_error)?);
-    write(&mut out, &message_id, due_instructions).map_err(disk_error)?;
+    write_due_instructions(&mut out, &message_id, due_instructions).map_err(disk_error)?;
     let submission = Submission {
         by: INITIATOR,
         message_id: None,
@@ -210,8 +215,9 @@ fn enter(
     std::fs::remove_file(&path).map_err(disk_error)?;
     // No instruction that needs approval was accepted, so the day's total needs none either.
     let file = BatchFile { needs_release: false, ..inspection?.file };
-    let mut texts =
-        |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.id_in_file()?)?.texts) };
+    let mut texts = |item: &Item| -> Option<PayerTexts> {
+        Some(remittance_store.for_instruction(item.id_in_file()?)?.texts)
+    };
     file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;
     let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
     let status = reply.outcome.status;
@@ -222,7 +228,11 @@ fn enter(
     Err(FileError::of(Reason::MessageDuplicate, message_id, message).into())
 }
 
-fn write(out: &mut impl Write, message_id: &str, due_instructions: &[Instruction]) -> std::io::Result<()> {
+fn write_due_instructions(
+    out: &mut impl Write,
+    message_id: &str,
+    due_instructions: &[Instruction],
+) -> std::io::Result<()> {
     writeln!(
         out,
         "{}",
@@ -230,9 +240,9 @@ fn write(out: &mut impl Write, message_id: &str, due_instructions: &[Instruction
     )?;
     for instruction in due_instructions {
         let ledger = instruction.ledger.get();
-        let action = if instruction.loan_id == 0 { Operation::Transfer } else { Operation::Repay };
+        let action = if instruction.loan_id == 0 { ItemOperation::Transfer } else { ItemOperation::Repay };
         let amount =
-            instruction.amount.map_or_else(|| "due".to_owned(), |amount| money(amount.get(), ledger));
+            instruction.amount.map_or_else(|| "due".to_owned(), |amount| format_money(amount.get(), ledger));
         let item = json!({
             "id": instruction.name,
             "act": action.name(),

@@ -33,7 +33,7 @@ use crate::encrypted::{self, PaymentFilePart};
 use crate::format;
 use crate::frame::{FrameReader, FrameWriter};
 use crate::ids::FileIds;
-use crate::item::{FileElement, Format, Item, Operation, Party, PaymentDetails, Texts};
+use crate::item::{FileElement, Item, ItemOperation, Party, PayerTexts, PaymentDetails, PaymentFileFormat};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
@@ -46,8 +46,8 @@ const ENTRY_BYTES: usize = 16;
 /// The maximum record size. The longest texts of a payment have a few thousand characters.
 const RECORD_BYTES_MAX: usize = 1 << 20;
 
-const BLOCK: u8 = 1;
-const ITEM: u8 = 2;
+const TAG_BLOCK: u8 = 1;
+const TAG_ITEM: u8 = 2;
 
 /// Takes the place of an absent qualifier when payment details follow. It is not valid UTF-8, so every release
 /// decodes it as no qualifier and derives the same payment id. Releases up to 0.3.0 ignore the details.
@@ -58,7 +58,7 @@ pub(crate) const FILE_NAMES: [&str; 2] = ["texts", "texts.index"];
 
 /// A marker file in the directory of a payment file that disburses or repays loans. Loan postings do not
 /// identify the file that they came from.
-pub(crate) const HAS_LOANS: &str = "loans";
+pub(crate) const HAS_LOANS_MARKER_FILE: &str = "loans";
 
 /// The remittance information of one payment.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -70,7 +70,7 @@ pub struct RemittanceInfo {
     /// The instruction's id.
     pub instruction_id: String,
     /// The names, accounts and purpose.
-    pub texts: Texts,
+    pub texts: PayerTexts,
     /// Whether the payee created the file, which makes it a direct debit.
     pub is_collection: bool,
 }
@@ -90,32 +90,32 @@ impl<W: Write> RecordWriter<W> {
         Self { out, offset: 0, block_offset: 0, position: 0, bytes: Vec::new() }
     }
 
-    pub(crate) fn append(&mut self, append: &FileElement, format: Format) -> io::Result<()> {
+    pub(crate) fn append(&mut self, append: &FileElement, format: PaymentFileFormat) -> io::Result<()> {
         self.bytes.clear();
         if self.offset == 0 {
-            self.out.write_all(&format::TEXTS.header())?;
+            self.out.write_all(&format::TEXT_STORE_FORMAT.header())?;
             self.offset = format::HEADER_BYTES as u64;
         }
         let mut frame = FrameWriter(&mut self.bytes);
         match append {
             FileElement::Header(_) => return Ok(()),
             FileElement::Block(block) => {
-                frame.0.push(BLOCK);
-                frame.0.push(u8::from(matches!(format, Format::DirectDebit(_))));
+                frame.0.push(TAG_BLOCK);
+                frame.0.push(u8::from(matches!(format, PaymentFileFormat::DirectDebit(_))));
                 for text in [&block.id, &block.party.name, &block.party.account] {
                     frame.text(text);
                 }
                 self.block_offset = self.offset;
             }
             FileElement::Item(item) => {
-                frame.0.push(ITEM);
+                frame.0.push(TAG_ITEM);
                 frame.number(self.position.into());
                 frame.number(self.block_offset.into());
                 frame.text(&item.end_to_end_id);
                 frame.text(&item.instruction_id);
-                let empty = Texts::default();
+                let empty = PayerTexts::default();
                 let texts = item.texts.as_deref().unwrap_or(&empty);
-                let Texts { debtor, creditor, remittance, reference, details } = texts;
+                let PayerTexts { debtor, creditor, remittance, reference, details } = texts;
                 for text in [&debtor.name, &debtor.account, &creditor.name, &creditor.account, reference] {
                     frame.text(text);
                 }
@@ -123,7 +123,7 @@ impl<W: Write> RecordWriter<W> {
                 for line in remittance {
                     frame.text(line);
                 }
-                frame.number(if item.operation == Operation::Repay { item.loan_id } else { 0 });
+                frame.number(if item.operation == ItemOperation::Repay { item.loan_id } else { 0 });
                 let has_details = *details != PaymentDetails::default();
                 if let Some(qualifier) = &item.disambiguator {
                     frame.text(qualifier);
@@ -176,11 +176,11 @@ struct ItemRecord {
 fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
     let mut rest = FrameReader(bytes);
     match rest.byte()? {
-        BLOCK => {
+        TAG_BLOCK => {
             let is_collection = rest.flag()?;
             let block_id = rest.text()?;
             let party = Party { name: rest.text()?, account: rest.text()? };
-            let mut texts = Texts::default();
+            let mut texts = PayerTexts::default();
             *if is_collection { &mut texts.creditor } else { &mut texts.debtor } = party;
             Some(TextRecord::Block(RemittanceInfo {
                 block_id,
@@ -189,7 +189,7 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
                 ..RemittanceInfo::default()
             }))
         }
-        ITEM => {
+        TAG_ITEM => {
             let (position, block_offset) = (rest.number()?.try_into().ok()?, rest.number()?.try_into().ok()?);
             let (end_to_end_id, instruction_id) = (rest.text()?, rest.text()?);
             let debtor = Party { name: rest.text()?, account: rest.text()? };
@@ -200,7 +200,7 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
             let [mandate_id, creditor_id, ultimate_debtor, ultimate_creditor] =
                 std::array::from_fn(|_| rest.text().unwrap_or_default());
             let details = PaymentDetails { mandate_id, creditor_id, ultimate_debtor, ultimate_creditor };
-            let texts = Texts { debtor, creditor, remittance, reference, details };
+            let texts = PayerTexts { debtor, creditor, remittance, reference, details };
             let info = RemittanceInfo { end_to_end_id, instruction_id, texts, ..RemittanceInfo::default() };
             Some(TextRecord::Item(ItemRecord { position, block_offset, loan, qualifier, info }))
         }
@@ -227,14 +227,14 @@ impl ItemRecord {
             disambiguator: qualifier.map(Box::from),
             ..Item::default()
         };
-        file_ids.item(&item, self.position)
+        file_ids.item_id(&item, self.position)
     }
 }
 
 /// Returns the index key for a loan's repayments in a file. Partial and later collections have different ids
 /// from their item.
 fn loan_index_key(file_ids: FileIds, loan: u128) -> u128 {
-    FileIds::derived(file_ids.key(), &format!("loan {loan}"))
+    FileIds::derive_id(file_ids.key(), &format!("loan {loan}"))
 }
 
 fn upper_half(id: u128) -> u64 {
@@ -242,7 +242,7 @@ fn upper_half(id: u128) -> u64 {
 }
 
 /// Builds the index of a completed store, once the file's key is known.
-pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
+pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     let texts = encrypted::open(&texts)?;
     let index = PaymentFilePart::create(&index)?;
@@ -265,7 +265,7 @@ pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
         if is_end {
             break;
         }
-        bytes.resize(length(header)?, 0);
+        bytes.resize(decode_record_length(header)?, 0);
         texts.read_exact(&mut bytes)?;
         if let Some(TextRecord::Item(item)) = decode_record(&bytes) {
             run.push((upper_half(item.id(file_ids)), offset));
@@ -281,11 +281,11 @@ pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
 /// Returns the offset of the first record.
 fn first_record_offset(from: &mut impl Read) -> io::Result<u64> {
     let (mut first, mut rest) = ([0; 8], [0; 8]);
-    if !try_read_exact(from, &mut first)? || !format::TEXTS.has_header(first) {
+    if !try_read_exact(from, &mut first)? || !format::TEXT_STORE_FORMAT.has_header(first) {
         return Ok(0);
     }
     from.read_exact(&mut rest)?;
-    if format::TEXTS.is_current(rest) {
+    if format::TEXT_STORE_FORMAT.is_current(rest) {
         return Ok(format::HEADER_BYTES as u64);
     }
     Err(io::Error::other("the remittance texts were written by a newer release: upgrade to it"))
@@ -300,7 +300,7 @@ fn try_read_exact(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
     }
 }
 
-fn length(header: [u8; 8]) -> io::Result<usize> {
+fn decode_record_length(header: [u8; 8]) -> io::Result<usize> {
     let [a, b, c, d, ..] = header;
     let length = usize::try_from(u32::from_le_bytes([a, b, c, d])).unwrap_or(usize::MAX);
     if length > RECORD_BYTES_MAX {
@@ -312,9 +312,9 @@ fn length(header: [u8; 8]) -> io::Result<usize> {
 
 #[cfg(test)]
 mod tests {
-    use super::store::Store;
+    use super::store::FileTextStore;
     use super::*;
-    use crate::item::Block;
+    use crate::item::PaymentBlock;
     use std::fs::File;
 
     #[test]
@@ -322,25 +322,26 @@ mod tests {
         let (directory, file_ids) = (tempfile::tempdir().unwrap(), FileIds::new("party", "M"));
         let party = |name: &str| Party { name: name.to_owned(), account: format!("IBAN of {name}") };
         let mut writer = RecordWriter::new(File::create(directory.path().join(FILE_NAMES[0])).unwrap());
-        let block = Block { id: "B".to_owned(), party: party("Payer"), ..Block::default() };
-        writer.append(&FileElement::Block(Box::new(block)), Format::CreditTransfer(9)).unwrap();
+        let block = PaymentBlock { id: "B".to_owned(), party: party("Payer"), ..PaymentBlock::default() };
+        writer.append(&FileElement::Block(Box::new(block)), PaymentFileFormat::CreditTransfer(9)).unwrap();
         let count = RUN_ENTRIES + 7;
         let item = |number: usize| {
             let remittance = vec![format!("rent {number}."), "more".to_owned()];
-            let texts = Texts { creditor: party(&number.to_string()), remittance, ..Texts::default() };
+            let texts =
+                PayerTexts { creditor: party(&number.to_string()), remittance, ..PayerTexts::default() };
             let end_to_end_id = format!("E{number}");
             Item { end_to_end_id, texts: Some(Box::new(texts)), ..Item::default() }
         };
         for number in 0..count {
-            writer.append(&FileElement::Item(item(number)), Format::CreditTransfer(9)).unwrap();
+            writer.append(&FileElement::Item(item(number)), PaymentFileFormat::CreditTransfer(9)).unwrap();
         }
-        let repayment = Item { operation: Operation::Repay, loan_id: 77, ..item(count) };
-        writer.append(&FileElement::Item(repayment.clone()), Format::CreditTransfer(9)).unwrap();
+        let repayment = Item { operation: ItemOperation::Repay, loan_id: 77, ..item(count) };
+        writer.append(&FileElement::Item(repayment.clone()), PaymentFileFormat::CreditTransfer(9)).unwrap();
         writer.finish().unwrap();
-        index(directory.path(), file_ids).unwrap();
-        let mut store = Store::open(directory.path(), file_ids).unwrap();
+        build_text_index(directory.path(), file_ids).unwrap();
+        let mut store = FileTextStore::open(directory.path(), file_ids).unwrap();
         for number in [0, 1, 2, 70, count - 1, 5] {
-            let found = store.find(file_ids.item(&item(number), 0)).unwrap().unwrap();
+            let found = store.find(file_ids.item_id(&item(number), 0)).unwrap().unwrap();
             assert_eq!(found.texts.remittance[0], format!("rent {number}."));
             assert_eq!((found.block_id.as_str(), found.texts.debtor), ("B", party("Payer")));
             assert_eq!(found.texts.creditor, party(&number.to_string()));
@@ -352,24 +353,25 @@ mod tests {
             remittance_store.search(&SearchTerms::parse(text).unwrap(), &[file_ids.key()], from)
         };
         let found = search("RENT 70. payer", None);
-        assert_eq!(found.payments[0].0, file_ids.item(&item(70), 0), "{found:?}");
+        assert_eq!(found.payments[0].0, file_ids.item_id(&item(70), 0), "{found:?}");
         let first = search("rent", None);
         let second = search("rent", first.next);
         assert_eq!(first.payments.len(), second.payments.len());
         assert_eq!(
             second.payments[0].0,
-            file_ids.item(&item(50), 0),
+            file_ids.item_id(&item(50), 0),
             "the second page resumes where the first ended"
         );
         // A part collected on a later day is matched to its item by loan and date.
-        let part = FileIds::derived(file_ids.item(&repayment, 0), "2026-03-04 1");
+        let part = FileIds::derive_id(file_ids.item_id(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
-        let collected = |store: &mut Store, loan, on| store.find_collected(part, loan, day(on)).unwrap();
+        let collected =
+            |store: &mut FileTextStore, loan, on| store.find_collected(part, loan, day(on)).unwrap();
         let found = collected(&mut store, 77, "2026-03-04").unwrap();
         assert_eq!(found.texts.remittance[0], format!("rent {count}."));
         assert_eq!(collected(&mut store, 77, "2026-03-05"), None);
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
-        let erased_id = file_ids.item(&item(70), 0);
+        let erased_id = file_ids.item_id(&item(70), 0);
         assert!(erase(directory.path(), file_ids, erased_id).unwrap());
         assert!(
             erase(directory.path(), file_ids, erased_id).unwrap(),
@@ -378,7 +380,7 @@ mod tests {
         assert!(!erase(directory.path(), file_ids, 7).unwrap());
         assert_eq!(store.find(erased_id).unwrap(), None);
         assert!(
-            store.find(file_ids.item(&item(71), 0)).unwrap().is_some(),
+            store.find(file_ids.item_id(&item(71), 0)).unwrap().is_some(),
             "the neighbouring record is intact"
         );
         let bytes = std::fs::read(directory.path().join(FILE_NAMES[0])).unwrap();
@@ -390,13 +392,13 @@ mod tests {
         let file_ids = FileIds::new("party", "M");
         let details = PaymentDetails { mandate_id: "M-17".to_owned(), ..PaymentDetails::default() };
         for disambiguator in [None, Some(Box::from("second"))] {
-            let texts = Texts { details: details.clone(), ..Texts::default() };
+            let texts = PayerTexts { details: details.clone(), ..PayerTexts::default() };
             let end_to_end_id = "E".to_owned();
             let item = Item { end_to_end_id, disambiguator, texts: Some(Box::new(texts)), ..Item::default() };
             let mut writer = RecordWriter::new(io::sink());
-            writer.append(&FileElement::Item(item.clone()), Format::DirectDebit(8)).unwrap();
+            writer.append(&FileElement::Item(item.clone()), PaymentFileFormat::DirectDebit(8)).unwrap();
             let Some(TextRecord::Item(record)) = decode_record(&writer.bytes) else { panic!("not an item") };
-            assert_eq!(record.id(file_ids), file_ids.item(&item, 0));
+            assert_eq!(record.id(file_ids), file_ids.item_id(&item, 0));
             assert_eq!(record.info.texts.details, details);
         }
     }

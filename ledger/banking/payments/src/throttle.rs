@@ -4,7 +4,7 @@
 //! Other traffic is detected when the ledger's command count grows by more than the file's own commands.
 //! Without other traffic, a file runs at full speed.
 
-use crate::item::{FileElement, Format, ItemSource};
+use crate::item::{FileElement, ItemSource, PaymentFileFormat};
 use crate::ledger::BatchLimits;
 use crate::reason::FileError;
 use fen_store::background::lower_priority;
@@ -97,7 +97,7 @@ impl<S: ItemSource> ItemSource for ThrottledSource<'_, S> {
         self.source.next_element()
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.source.format()
     }
 }

@@ -1,16 +1,16 @@
 //! Files that were uploaded for review and are not yet submitted. They are stored next to the payment files
 //! and protected in the same way, with the same file modes and with encryption if the bank has enabled it.
 //!
-//! An upload is removed as soon as it is submitted or rejected, or otherwise after [`RETENTION`].
+//! An upload is removed as soon as it is submitted or rejected, or otherwise after [`UPLOAD_RETENTION`].
 
-use crate::encrypted::{self, PaymentFilePart, UPLOADS};
+use crate::encrypted::{self, PaymentFilePart, UPLOADS_DIR};
 use std::fs::{self, File};
 use std::io::{self, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 /// The time after which an unsubmitted upload is removed. It can be uploaded again.
-pub const RETENTION: Duration = Duration::from_mins(30);
+pub const UPLOAD_RETENTION: Duration = Duration::from_mins(30);
 
 /// The directory of uploads. See the module documentation.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ pub struct Uploads(PathBuf);
 impl Uploads {
     /// Returns the uploads of a payment files directory.
     pub fn in_dir(files: &Path) -> Self {
-        Self(files.join(UPLOADS))
+        Self(files.join(UPLOADS_DIR))
     }
 
     /// Returns the path of an upload, whether or not it exists.
@@ -53,7 +53,7 @@ impl Uploads {
         let is_expired = |path: &Path| {
             let modified = path.metadata().and_then(|metadata| metadata.modified());
             modified.is_ok_and(|modified| {
-                SystemTime::now().duration_since(modified).is_ok_and(|age| age > RETENTION)
+                SystemTime::now().duration_since(modified).is_ok_and(|age| age > UPLOAD_RETENTION)
             })
         };
         let paths = fs::read_dir(&self.0).into_iter().flatten().flatten().map(|file| file.path());
@@ -103,7 +103,7 @@ mod tests {
 
         uploads.remove_expired();
         assert!(sealed.exists(), "a recent upload can still be submitted");
-        let long_ago = SystemTime::now() - 2 * RETENTION;
+        let long_ago = SystemTime::now() - 2 * UPLOAD_RETENTION;
         File::options().write(true).open(&sealed).unwrap().set_modified(long_ago).unwrap();
         uploads.remove_expired();
         assert!(!sealed.exists());

@@ -9,12 +9,12 @@ use uuid::Uuid;
 
 /// The maximum number of digits in an amount (ISO 20022 allows 18). It ensures that the sum of the largest
 /// possible file does not overflow.
-const DIGITS_MAX: usize = 18;
+const AMOUNT_DIGITS_MAX: usize = 18;
 
 /// Returns whether an amount has more digits than ISO 20022 allows, ignoring leading and trailing zeros.
 fn is_too_long(minor: u128) -> bool {
     let digits = minor.to_string();
-    digits.trim_end_matches('0').len() > DIGITS_MAX || minor >= 10_u128.pow(20)
+    digits.trim_end_matches('0').len() > AMOUNT_DIGITS_MAX || minor >= 10_u128.pow(20)
 }
 
 /// The namespace for deriving account ids from IBANs. It is the same for every file and bank.
@@ -25,7 +25,7 @@ const IBAN_NAMESPACE: Uuid = Uuid::from_u128(0x6e3f_9a52_1f0b_5c4e_9d27_41b0_c8e
 ///
 /// # Errors
 /// Returns an error message if the text is not a valid amount.
-pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
+pub fn parse_scaled_decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
     parse_decimal(text, decimals).map_err(|error| match error {
         DecimalError::Malformed => "is not an amount",
         DecimalError::TooManyDecimals => {
@@ -43,7 +43,9 @@ enum DecimalError {
 
 fn parse_decimal(text: &str, decimals: u8) -> Result<u128, DecimalError> {
     let (integer_part, fraction) = text.split_once('.').unwrap_or((text, ""));
-    if integer_part.len() + fraction.len() > DIGITS_MAX + usize::from(decimals) || integer_part.is_empty() {
+    if integer_part.len() + fraction.len() > AMOUNT_DIGITS_MAX + usize::from(decimals)
+        || integer_part.is_empty()
+    {
         return Err(DecimalError::Malformed);
     }
     let fraction_digits = fraction.len().min(usize::from(decimals));
@@ -80,22 +82,22 @@ pub(crate) fn amount(text: &str, currency: Currency) -> Result<u128, ItemError> 
     if minor == 0 {
         return Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero")));
     }
-    if is_too_long(minor) { Err(too_long(text)) } else { Ok(minor) }
+    if is_too_long(minor) { Err(too_many_digits_error(text)) } else { Ok(minor) }
 }
 
-fn too_long(text: &str) -> ItemError {
-    let message = format!("the amount '{}' has more than {DIGITS_MAX} digits", excerpt(text));
+fn too_many_digits_error(text: &str) -> ItemError {
+    let message = format!("the amount '{}' has more than {AMOUNT_DIGITS_MAX} digits", excerpt(text));
     ItemError::new(Reason::AmountInvalid, message)
 }
 
 /// A control sum over items in any currencies, in major units with five decimal places.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Sum(pub u128);
+pub struct ControlSum(pub u128);
 
-/// The decimal places of a [`Sum`]. No currency has more.
+/// The decimal places of a [`ControlSum`]. No currency has more.
 const SUM_DECIMALS: u8 = 5;
 
-impl Sum {
+impl ControlSum {
     /// Converts an amount in minor units of a currency.
     pub fn of(minor: u128, ledger: u32) -> Option<Self> {
         let decimals = Currency::from_number(ledger).map_or(0, Currency::decimals);
@@ -105,7 +107,7 @@ impl Sum {
 
     /// Parses a decimal.
     pub fn parse(text: &str) -> Option<Self> {
-        decimal(text, SUM_DECIMALS).ok().map(Self)
+        parse_scaled_decimal(text, SUM_DECIMALS).ok().map(Self)
     }
 
     /// Adds two sums. Returns `None` on overflow.
@@ -114,7 +116,7 @@ impl Sum {
     }
 }
 
-impl fmt::Display for Sum {
+impl fmt::Display for ControlSum {
     /// Formats with at least two decimal places and no further trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = format_decimal(self.0, SUM_DECIMALS);
@@ -134,7 +136,7 @@ pub(crate) struct AmountSeparators {
 }
 
 impl AmountSeparators {
-    fn form(self, decimals: u8, text: &str) -> AmountFormat {
+    fn amount_format(self, decimals: u8, text: &str) -> AmountFormat {
         // In a currency with three decimal places, a point before three digits is the decimal separator. A
         // comma is ambiguous.
         let inferred = (decimals == 3 && !text.contains(',')).then_some('.');
@@ -147,7 +149,8 @@ impl AmountSeparators {
     /// # Errors
     /// Returns AM01 for zero, AM03 for a different currency, and AM12 for an invalid or ambiguous amount.
     pub(crate) fn amount(self, text: &str, currency: Currency) -> Result<u128, ItemError> {
-        let form = AmountFormat { currency: Some(currency.code()), ..self.form(currency.decimals(), text) };
+        let form =
+            AmountFormat { currency: Some(currency.code()), ..self.amount_format(currency.decimals(), text) };
         let minor = form.read(text).map_err(|error| {
             let is_other_currency = error.kind == AmountErrorKind::OtherCurrency;
             let reason = if is_other_currency { Reason::CurrencyNotAllowed } else { Reason::AmountInvalid };
@@ -158,7 +161,7 @@ impl AmountSeparators {
         })?;
         match u128::try_from(minor) {
             Ok(0) => Err(ItemError::new(Reason::AmountZero, message!("error-amount-is-zero"))),
-            Ok(minor) if is_too_long(minor) => Err(too_long(text)),
+            Ok(minor) if is_too_long(minor) => Err(too_many_digits_error(text)),
             Ok(minor) => Ok(minor),
             Err(_) => Err(ItemError::new(
                 Reason::AmountInvalid,
@@ -168,9 +171,9 @@ impl AmountSeparators {
     }
 
     /// Parses a sum of amounts in any currencies.
-    pub(crate) fn sum(self, text: &str) -> Option<Sum> {
-        let minor = self.form(SUM_DECIMALS, text).read(text).ok()?;
-        u128::try_from(minor).ok().map(Sum)
+    pub(crate) fn parse_control_sum(self, text: &str) -> Option<ControlSum> {
+        let minor = self.amount_format(SUM_DECIMALS, text).read(text).ok()?;
+        u128::try_from(minor).ok().map(ControlSum)
     }
 }
 
@@ -184,7 +187,7 @@ pub fn format_decimal(value: u128, decimals: u8) -> String {
 
 /// Formats minor units of a ledger's currency in major units. Prints the plain integer if the ledger is not a
 /// currency.
-pub fn money(minor: u128, ledger: u32) -> String {
+pub fn format_money(minor: u128, ledger: u32) -> String {
     format_decimal(minor, Currency::from_number(ledger).map_or(0, Currency::decimals))
 }
 
@@ -222,7 +225,7 @@ pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
 }
 
 /// Parses an id: decimal digits, `0x` followed by hexadecimal digits, or a UUID.
-pub fn id(text: &str) -> Option<u128> {
+pub fn parse_id(text: &str) -> Option<u128> {
     if let Some(hex) = text.strip_prefix("0x") {
         return u128::from_str_radix(hex, 16).ok().filter(|_| !hex.starts_with('+'));
     }
@@ -383,24 +386,24 @@ mod tests {
         for value in [0, 1, 999_999_999_999_999_999, ASSIGNED_ID_LIMIT - 1, ASSIGNED_ID_LIMIT, u128::MAX] {
             let text = format_id(value);
             assert!(text.len() <= 34);
-            assert_eq!(id(&text), Some(value));
+            assert_eq!(parse_id(&text), Some(value));
         }
-        assert_eq!(id("0x+1"), None);
-        assert_eq!(id("12a"), None);
-        assert_eq!(id("6e3f9a52-1f0b-5c4e-9d27-41b0c8e57a13"), Some(IBAN_NAMESPACE.as_u128()));
+        assert_eq!(parse_id("0x+1"), None);
+        assert_eq!(parse_id("12a"), None);
+        assert_eq!(parse_id("6e3f9a52-1f0b-5c4e-9d27-41b0c8e57a13"), Some(IBAN_NAMESPACE.as_u128()));
     }
 
     proptest! {
         #[test]
         fn parsers_never_panic(text in ".{0,60}", decimals in 0_u8..6) {
-            let _result = decimal(&text, decimals);
-            let _result = id(&text);
+            let _result = parse_scaled_decimal(&text, decimals);
+            let _result = parse_id(&text);
             let _result = iban_account(&text);
         }
 
         #[test]
         fn decimals_round_trip(minor in 1_u128..1_000_000_000_000_000_000, decimals in 0_u8..5) {
-            prop_assert_eq!(decimal(&format_decimal(minor, decimals), decimals), Ok(minor));
+            prop_assert_eq!(parse_scaled_decimal(&format_decimal(minor, decimals), decimals), Ok(minor));
         }
     }
 }

@@ -8,7 +8,7 @@ use fen_connection::Connection;
 use fen_ledger::Ledger;
 use fen_payments::file_store::{FileStore, StoredFile, Submission};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _};
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use std::fs;
 
@@ -38,7 +38,7 @@ impl Bank {
     }
 
     /// Stores the file and enters it in the registry, with its declared totals modified by a closure.
-    fn enter(&self, declare: impl Fn(&mut BatchFile)) -> (StoredFile, BatchEntry) {
+    fn store_and_register(&self, declare: impl Fn(&mut BatchFile)) -> (StoredFile, BatchEntry) {
         let path = self.directory.path().join("wages.ndjson");
         fs::write(&path, WAGES).unwrap();
         let submission = Submission {
@@ -49,7 +49,8 @@ impl Bank {
             chain_max: EVENTS_MAX,
             only_new: false,
         };
-        let (file_store, rules) = (FileStore::new(self.directory.path().join("files")), Rules::default());
+        let (file_store, rules) =
+            (FileStore::new(self.directory.path().join("files")), PaymentFileRules::default());
         let inspection =
             file_store.store(&self.connected_ledger(), &path, (&rules, ""), &submission, &mut |_| {});
         let mut file = inspection.unwrap().file;
@@ -74,13 +75,13 @@ fn file_entered_with_wrong_totals_pays_nothing() {
         [|file| file.sum = Amount::new(1), |file| file.items = 1, |file| file.ledger = LedgerCode::new(978)];
     for declare in false_declarations {
         let bank = Bank::new();
-        let entered = bank.enter(declare);
+        let entered = bank.store_and_register(declare);
         let (paid, result) = bank.pay(&entered);
         assert_eq!(paid, 0);
         assert!(result.unwrap_err().contains("no payments were made"));
     }
     let bank = Bank::new();
-    let entered = bank.enter(|_| {});
+    let entered = bank.store_and_register(|_| {});
     assert_eq!(bank.pay(&entered), (150_000, Ok(BatchState::Done)));
 }
 
@@ -88,7 +89,7 @@ fn file_entered_with_wrong_totals_pays_nothing() {
 fn totals_are_recomputed_for_files_stored_by_older_releases() {
     for (sum, paid) in [(1, 0), (150_000, 150_000)] {
         let bank = Bank::new();
-        let entered = bank.enter(|file| file.sum = Amount::new(sum));
+        let entered = bank.store_and_register(|file| file.sum = Amount::new(sum));
         for folder in fs::read_dir(bank.directory.path().join("files")).unwrap() {
             fs::remove_file(folder.unwrap().path().join("totals")).unwrap();
         }

@@ -7,15 +7,15 @@ mod dates;
 mod golden;
 
 use fen_book::payment_files::Acceptance;
-use fen_payments::check::{CheckedFile, check};
-use fen_payments::item::{FileElement, Item, Operation};
+use fen_payments::check::{CheckedFile, validate_file};
+use fen_payments::item::{FileElement, Item, ItemOperation};
 use fen_payments::open::open;
 use fen_payments::reason::{FileError, Reason};
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use proptest::prelude::*;
 
-fn records(bytes: &[u8], rules: &Rules) -> Result<Vec<FileElement>, FileError> {
+fn records(bytes: &[u8], rules: &PaymentFileRules) -> Result<Vec<FileElement>, FileError> {
     let mut source = open(bytes, rules)?;
     let mut records = Vec::new();
     while let Some(record) = source.next_element()? {
@@ -24,7 +24,7 @@ fn records(bytes: &[u8], rules: &Rules) -> Result<Vec<FileElement>, FileError> {
     Ok(records)
 }
 
-fn items(text: &str, rules: &Rules) -> Vec<Item> {
+fn items(text: &str, rules: &PaymentFileRules) -> Vec<Item> {
     let records = records(text.as_bytes(), rules).unwrap();
     records
         .into_iter()
@@ -33,9 +33,9 @@ fn items(text: &str, rules: &Rules) -> Vec<Item> {
 }
 
 fn validate(text: &str) -> Result<CheckedFile, FileError> {
-    let rules = Rules::default();
+    let rules = PaymentFileRules::default();
     let mut source = open(text.as_bytes(), &rules)?;
-    check(source.as_mut(), &mut |_| {})
+    validate_file(source.as_mut(), &mut |_| {})
 }
 
 fn rejection(text: &str) -> FileError {
@@ -80,8 +80,11 @@ fn credit_transfer_is_parsed_with_loan_details() {
     assert_eq!((summary.items, summary.minor, summary.ledger), (2, 3_050, 156));
     assert_eq!((summary.head.message_id.as_str(), summary.head.initiator.as_str()), ("M-1", "Bank & Sons"));
     assert_eq!((summary.head.acceptance, summary.first_on), (Acceptance::Whole, Day::parse("2026-03-03")));
-    let item = &items(&plain(), &Rules::default())[0];
-    assert_eq!((item.operation, item.debit, item.credit, item.loan_id), (Operation::Disburse, 16, 77, 501));
+    let item = &items(&plain(), &PaymentFileRules::default())[0];
+    assert_eq!(
+        (item.operation, item.debit, item.credit, item.loan_id),
+        (ItemOperation::Disburse, 16, 77, 501)
+    );
     assert_eq!((item.product_id, item.amount, item.error.as_ref()), (101, 1_050, None));
     assert_eq!(item.terms.as_ref().unwrap().periods, Some(12));
     assert_eq!((item.end_to_end_id.as_str(), item.instruction_id.as_str()), ("a", "I-a"));
@@ -93,7 +96,7 @@ fn oldest_message_versions_parse_identically() {
     let first = plain()
         .replace("pain.001.001.09", "pain.001.001.03")
         .replace("<ReqdExctnDt><Dt>2026-03-03</Dt></ReqdExctnDt>", "<ReqdExctnDt>2026-03-03</ReqdExctnDt>");
-    let rules = Rules::default();
+    let rules = PaymentFileRules::default();
     assert_eq!(items(&first, &rules), items(&plain(), &rules));
     assert_eq!(validate(&first).unwrap().format.name(), "pain.001.001.03");
     let with_newer_element = first.replacen("</EndToEndId>", "</EndToEndId><UETR>x</UETR>", 1);
@@ -121,7 +124,7 @@ fn oldest_message_versions_parse_identically() {
 fn dates_accept_a_time_zone() {
     let day = |text: &str, rules: &str| {
         let file = plain().replace("<Dt>2026-03-03</Dt>", text);
-        items(&file, &Rules::parse(rules).unwrap())[0].on.unwrap().to_string()
+        items(&file, &PaymentFileRules::parse(rules).unwrap())[0].on.unwrap().to_string()
     };
     let shanghai = "[dates]\nzone = \"Asia/Shanghai\"\n";
     for text in ["<Dt>2026-03-03+01:00</Dt>", "<Dt>2026-03-03Z</Dt>", "<DtTm>2026-03-03T20:00:00</DtTm>"] {
@@ -135,7 +138,8 @@ fn dates_accept_a_time_zone() {
 #[test]
 fn all_formats_parse_identically() {
     let rules =
-        Rules::parse("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"101\"\n").unwrap();
+        PaymentFileRules::parse("[every]\nact = \"disburse\"\ncurrency = \"CNY\"\nproduct_id = \"101\"\n")
+            .unwrap();
     let csv = "id,instruction_id,debit_account,credit_account,amount,loan_id,periods,annual_rate,on\n\
                a,I-a,16,77,10.50,501,12,7.2,2026-03-03\n";
     let ndjson = "{\"message_id\": \"M\"}\n{\"id\": \"a\", \"instruction_id\": \"I-a\", \"debit_account\": 16, \
@@ -185,7 +189,7 @@ fn id_length_is_measured_in_characters() {
     for (length, is_accepted) in [(35, true), (36, false)] {
         let id = "薪".repeat(length);
         let csv = format!("id,act,amount,currency\n{id},transfer,1.00,CNY\n");
-        assert_eq!(items(&csv, &Rules::default())[0].error.is_none(), is_accepted, "{length}");
+        assert_eq!(items(&csv, &PaymentFileRules::default())[0].error.is_none(), is_accepted, "{length}");
     }
 }
 
@@ -248,7 +252,7 @@ fn hostile_input_is_rejected_within_limits() {
     assert_eq!(rejection(&text).reason, Reason::FormatInvalid);
     let utf16: Vec<u8> =
         std::iter::once(0xfeff).chain(plain().encode_utf16()).flat_map(u16::to_le_bytes).collect();
-    let rules = Rules::default();
+    let rules = PaymentFileRules::default();
     assert_eq!(records(&utf16, &rules).unwrap(), records(plain().as_bytes(), &rules).unwrap());
     let latin = plain().replace("Bank &amp; Sons", "B\u{1}nk");
     assert_eq!(rejection(&latin).reason, Reason::FormatInvalid);
@@ -296,7 +300,7 @@ fn invalid_json_line_is_rejected_with_location() {
 proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..400)) {
-        let _result = records(&bytes, &Rules::default());
+        let _result = records(&bytes, &PaymentFileRules::default());
     }
 
     #[test]
@@ -307,15 +311,15 @@ proptest! {
         let offset = offset.min(bytes.len());
         let end = (offset + removed_bytes).min(bytes.len());
         bytes.splice(offset..end, replacement);
-        let rules = Rules::default();
+        let rules = PaymentFileRules::default();
         if let Ok(mut source) = open(bytes.as_slice(), &rules) {
-            let _result = check(source.as_mut(), &mut |_| {});
+            let _result = validate_file(source.as_mut(), &mut |_| {});
         }
     }
 
     #[test]
     fn arbitrary_lines_never_panic(line in "\\{.{0,80}\\}", row in ".{0,80}") {
-        let rules = Rules::default();
+        let rules = PaymentFileRules::default();
         let _result = records(line.as_bytes(), &rules);
         let _result = records(format!("id,act,amount,currency\n{row}\n").as_bytes(), &rules);
     }

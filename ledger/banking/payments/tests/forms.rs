@@ -7,7 +7,7 @@
 use fen_payments::item::{FileElement, Item};
 use fen_payments::open::open;
 use fen_payments::reason::FileError;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 
 const CSV: &str = "id,act,debit_account,credit_account,amount,currency,on,remittance\n\
                    P-1,transfer,1,1001,1234.50,CNY,2026-12-21,Rent for Müller\n\
@@ -19,7 +19,7 @@ const NDJSON: &str = r#"{"message_id": "N-1", "items": 2, "sum": "3234.50"}
 "#;
 
 fn items(bytes: &[u8], rules: &str) -> Result<Vec<Item>, FileError> {
-    let rules = Rules::parse(rules).unwrap();
+    let rules = PaymentFileRules::parse(rules).unwrap();
     let mut source = open(bytes, &rules)?;
     let mut items = Vec::new();
     while let Some(record) = source.next_element()? {
@@ -40,7 +40,7 @@ fn windows_1252(text: &str) -> Vec<u8> {
 }
 
 /// Returns the CSV with semicolon delimiters, decimal commas and points as thousands separators.
-fn european() -> String {
+fn european_csv() -> String {
     CSV.replace(',', ";")
         .replace("\"Invoice 7; part\"", "Invoice 7, part")
         .replace("1234.50", "1.234,50")
@@ -67,8 +67,8 @@ fn resaved_csv_parses_identically() {
         ("upper-case header", format!("{upper}\n{rows}").into_bytes(), ""),
         ("header with spaces", CSV.replacen("debit_account", " Debit  Account ", 1).into_bytes(), ""),
         ("title", format!("Payments of December,,,,,,,\n,,,,,,,\n{CSV}").into_bytes(), ""),
-        ("sep=", format!("sep=;\r\n{}", european()).into_bytes(), ""),
-        ("semicolons and decimal commas", european().into_bytes(), ""),
+        ("sep=", format!("sep=;\r\n{}", european_csv()).into_bytes(), ""),
+        ("semicolons and decimal commas", european_csv().into_bytes(), ""),
         ("empty rows", CSV.replace("P-2", ",,,,,,,\n\n   \nP-2").into_bytes(), ""),
         ("total", format!("{CSV}Total,,,,3234.50,,,\n").into_bytes(), ""),
         ("unlabelled total", format!("{CSV},,,,\"3,234.50\",,,\n").into_bytes(), ""),
@@ -156,7 +156,10 @@ fn resaved_rules_parse_identically() {
     for bytes in
         [[b"\xef\xbb\xbf", text.as_bytes()].concat(), utf_16(text), text.replace('\n', "\r\n").into_bytes()]
     {
-        assert_eq!(Rules::parse(&Rules::decode(&bytes).unwrap()).unwrap().transfer.code, 7);
+        assert_eq!(
+            PaymentFileRules::parse(&PaymentFileRules::decode(&bytes).unwrap()).unwrap().transfer.code,
+            7
+        );
     }
-    assert!(Rules::decode(&windows_1252(text)).unwrap_err().contains("save the file as UTF-8"));
+    assert!(PaymentFileRules::decode(&windows_1252(text)).unwrap_err().contains("save the file as UTF-8"));
 }

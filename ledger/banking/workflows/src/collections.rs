@@ -1,13 +1,13 @@
 //! A collector's work and the portfolio reports: lists, cases, assignments, promises to pay and reminders.
 
-use crate::input::invalid;
-use crate::order::{CommandOutcome, OrderError, execute_agreement_command};
+use crate::input::field_error;
+use crate::order::{CommandError, CommandOutcome, execute_agreement_command};
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementCommand, AgreementOrder};
-use fen_book::collections::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
+use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::collections::{
-    CollectionCase, DuesQuery, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves, WorkList,
+    CollectionCase, LoansDueSoonQuery, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves, WorkList,
     WorkListQuery,
 };
 use fen_json::report::TypedReport;
@@ -24,7 +24,7 @@ fn run_single_report<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result
 ///
 /// # Errors
 /// Same as [`Connection::read`].
-pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkList, ConnectionError> {
+pub fn overdue_loans(books: &dyn Connection, query: WorkListQuery) -> Result<WorkList, ConnectionError> {
     run_single_report(books, report_query::OverdueLoans(query))
 }
 
@@ -32,7 +32,7 @@ pub fn work_list(books: &dyn Connection, query: WorkListQuery) -> Result<WorkLis
 ///
 /// # Errors
 /// Same as [`Connection::read`].
-pub fn dues(books: &dyn Connection, query: DuesQuery) -> Result<WorkList, ConnectionError> {
+pub fn loans_due_soon(books: &dyn Connection, query: LoansDueSoonQuery) -> Result<WorkList, ConnectionError> {
     run_single_report(books, report_query::Dues(query))
 }
 
@@ -40,7 +40,10 @@ pub fn dues(books: &dyn Connection, query: DuesQuery) -> Result<WorkList, Connec
 ///
 /// # Errors
 /// Same as [`Connection::read`].
-pub fn case(books: &dyn Connection, loan: u128) -> Result<Option<CollectionCase>, ConnectionError> {
+pub fn find_collection_case(
+    books: &dyn Connection,
+    loan: u128,
+) -> Result<Option<CollectionCase>, ConnectionError> {
     Ok(books.run_report(report_query::CollectionCases(vec![loan]))?.pop().flatten())
 }
 
@@ -55,7 +58,7 @@ fn require_month_end(query: &PortfolioQuery) -> Result<Option<Day>, ConnectionEr
 }
 
 /// Rejects a month-end that some shard has not closed.
-fn require_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(), ConnectionError> {
+fn require_month_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(), ConnectionError> {
     match as_of.filter(|day| business_date.is_none_or(|today| today.0 <= *day)) {
         Some(day) => Err(ConnectionError::invalid(format!("as_of: day-end has not closed {day} yet"))),
         None => Ok(()),
@@ -66,45 +69,48 @@ fn require_closed(as_of: Option<Day>, business_date: Option<Date>) -> Result<(),
 ///
 /// # Errors
 /// Same as [`Connection::read`]. A date that is not a closed month-end is rejected.
-pub fn quality(books: &dyn Connection, query: PortfolioQuery) -> Result<PortfolioQuality, ConnectionError> {
+pub fn portfolio_quality(
+    books: &dyn Connection,
+    query: PortfolioQuery,
+) -> Result<PortfolioQuality, ConnectionError> {
     let as_of = require_month_end(&query)?;
     let report = run_single_report(books, report_query::Quality(query))?;
-    require_closed(as_of, report.business_date).map(|()| report)
+    require_month_closed(as_of, report.business_date).map(|()| report)
 }
 
 /// Returns the roll rates.
 ///
 /// # Errors
-/// Same as [`quality`].
+/// Same as [`portfolio_quality`].
 pub fn roll_rates(books: &dyn Connection, query: PortfolioQuery) -> Result<RollRates, ConnectionError> {
     let as_of = require_month_end(&query)?;
     let report = run_single_report(books, report_query::Rolls(query))?;
-    require_closed(as_of, report.business_date).map(|()| report)
+    require_month_closed(as_of, report.business_date).map(|()| report)
 }
 
 /// Returns the vintage curves.
 ///
 /// # Errors
-/// Same as [`quality`].
+/// Same as [`portfolio_quality`].
 pub fn vintage_curves(
     books: &dyn Connection,
     query: PortfolioQuery,
 ) -> Result<VintageCurves, ConnectionError> {
     let as_of = require_month_end(&query)?;
     let report = run_single_report(books, report_query::Vintages(query))?;
-    require_closed(as_of, report.business_date).map(|()| report)
+    require_month_closed(as_of, report.business_date).map(|()| report)
 }
 
 /// Returns the number of a loan's borrower in the customer file.
 pub fn customer_of(case: &CollectionCase) -> u64 {
-    crate::customer::of(case.account_id.0)
+    crate::customer::customer_number(case.account_id.0)
 }
 
 fn collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
     AgreementOrder {
         account_id: AccountId::new(case.account_id.0),
         effective_on: BusinessDate::default(),
-        act: AgreementAction::Collections(CollectionOrder { loan_id: case.loan_id.0, act }),
+        act: AgreementAction::Collections(CollectionCaseOperation { loan_id: case.loan_id.0, act }),
     }
 }
 
@@ -112,14 +118,14 @@ fn collection_command(case: &CollectionCase, act: CollectionAction) -> Agreement
 ///
 /// # Errors
 /// Returns an error if a name is invalid or there is no outcome.
-pub fn assign(
+pub fn assign_loan_officer(
     books: &dyn Connection,
     case: &CollectionCase,
     officer: Option<&str>,
     branch: Option<&str>,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     let label = |field: &str, text: Option<&str>| match text.map(str::trim) {
-        Some(text) if !is_valid_label(text) => Err(invalid(
+        Some(text) if !is_valid_label(text) => Err(field_error(
             field,
             format!("must be at most {LABEL_BYTES_MAX} bytes, without control characters"),
         )),
@@ -134,13 +140,13 @@ pub fn assign(
 ///
 /// # Errors
 /// Returns an error if there is no outcome. A retry with the same id is idempotent.
-pub fn promise(
+pub fn record_payment_promise(
     books: &dyn Connection,
     case: &CollectionCase,
     id: u128,
     minor: u128,
     due_on: Day,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     let act = CollectionAction::Promise { id, amount: Amount::new(minor), due_on };
     execute_agreement_command(books, collection_command(case, act))
 }
@@ -149,7 +155,10 @@ pub fn promise(
 ///
 /// # Errors
 /// Returns an error if there is no outcome. A retry on the same business date is idempotent.
-pub fn remind(books: &dyn Connection, cases: &[CollectionCase]) -> Result<Vec<CommandOutcome>, OrderError> {
+pub fn record_reminders(
+    books: &dyn Connection,
+    cases: &[CollectionCase],
+) -> Result<Vec<CommandOutcome>, CommandError> {
     let mut outcomes = Vec::with_capacity(cases.len());
     for chunk in cases.chunks(AGREEMENT_ORDERS_MAX) {
         let orders = chunk.iter().map(|case| collection_command(case, CollectionAction::Remind)).collect();

@@ -11,8 +11,8 @@
 pub mod case;
 pub mod record;
 
-use crate::order::OrderError;
-use case::Case;
+use crate::order::CommandError;
+use case::CreditApplication;
 use fen_credit::{Decider, Decision, Request, Scratch};
 use record::{DecisionRecorder, RecordedDecision};
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ impl<'b> DecisionService<'b> {
     }
 
     /// Returns the name and error message of a missing field that is required to decide the application.
-    pub fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
+    pub fn missing_field(&self, case: &CreditApplication) -> Option<(&'static str, &'static str)> {
         let recorder = self.recorder.as_ref()?;
         if case.id.is_none() {
             return Some(("id", "is missing: it ensures that a case is decided only once"));
@@ -66,9 +66,9 @@ impl<'b> DecisionService<'b> {
     /// disbursed only once.
     pub fn decide(
         &self,
-        case: &Case,
+        case: &CreditApplication,
         scratch: &mut Scratch,
-    ) -> Result<(Decision<'_>, RecordedDecision), OrderError> {
+    ) -> Result<(Decision<'_>, RecordedDecision), CommandError> {
         let request = Request {
             subject: case.subject(),
             amount: case.amount,

@@ -14,7 +14,7 @@ const DISBURSEMENT_CODE: u16 = fen_book::loan::codes::EVENT_CODE + 2;
 pub const RESULTS_MAX: u32 = 1_000;
 
 /// Returns the customer number for an id, which is either that number or one of the customer's account ids.
-pub fn of(id: u128) -> u64 {
+pub fn customer_number(id: u128) -> u64 {
     let upper = id >> 64;
     u64::try_from(if upper == 0 { id } else { upper }).unwrap_or(u64::MAX)
 }
@@ -50,7 +50,7 @@ pub fn loans(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanR
 
 /// An obligation that prevents offboarding a customer.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Unsettled {
+pub enum UnsettledObligation {
     /// An account has a non-zero balance or pending transfers.
     Account(AccountId),
     /// The loan with this id has not been repaid.
@@ -61,26 +61,26 @@ pub enum Unsettled {
 ///
 /// # Errors
 /// Returns the same errors as [`Connection::read`].
-pub fn unsettled(
+pub fn first_unsettled_obligation(
     connection: &dyn Connection,
     accounts: &[Account],
-) -> Result<Option<Unsettled>, ConnectionError> {
+) -> Result<Option<UnsettledObligation>, ConnectionError> {
     let has_money = |account: &&Account| {
         account.debits_posted != account.credits_posted
             || !account.debits_pending.is_zero()
             || !account.credits_pending.is_zero()
     };
     if let Some(account) = accounts.iter().find(has_money) {
-        return Ok(Some(Unsettled::Account(account.id)));
+        return Ok(Some(UnsettledObligation::Account(account.id)));
     }
     for account in accounts {
         let open = loans(connection, account)?.into_iter().find(|loan| loan.state == "active");
         if let Some(loan) = open {
-            return Ok(Some(Unsettled::Loan(loan.id)));
+            return Ok(Some(UnsettledObligation::Loan(loan.id)));
         }
-        let takings = crate::takings::of_accounts(connection, &[account.id])?;
+        let takings = crate::takings::takings_loans_of_accounts(connection, &[account.id])?;
         if let Some(loan) = takings.iter().find(|loan| loan.state == "active") {
-            return Ok(Some(Unsettled::Loan(loan.id.0.to_string())));
+            return Ok(Some(UnsettledObligation::Loan(loan.id.0.to_string())));
         }
     }
     Ok(None)

@@ -3,7 +3,7 @@
 //!
 //! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
-use crate::files::{DueWork, FilesError, LoadedRules, PaymentFiles};
+use crate::files::{DueWork, LoadedRules, PaymentFiles, PaymentFilesError};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
@@ -29,18 +29,18 @@ pub struct DayEndProgress {
 ///
 /// # Errors
 /// After an error, completed work is retained and the same call resumes.
-pub fn close(
+pub fn close_days_through(
     connection: &dyn Connection,
     payment_files: &PaymentFiles<'_>,
     taken: &LoadedRules,
     through: BusinessDate,
     on_progress: &mut dyn FnMut(&DayEndProgress),
-) -> Result<DayEndProgress, FilesError> {
+) -> Result<DayEndProgress, PaymentFilesError> {
     let mut state = (DayEndProgress::default(), on_progress);
     let run_files = |(progress, on_progress): &mut (DayEndProgress, &mut dyn FnMut(&DayEndProgress))| {
         let next_due_on = run_due_files(payment_files, taken, progress)?;
         on_progress(progress);
-        Ok::<_, FilesError>(next_due_on)
+        Ok::<_, PaymentFilesError>(next_due_on)
     };
     let last = close_days(connection, through, &mut state, run_files, |(progress, on_progress), chunk| {
         progress.loans += u64::from(chunk.loans);
@@ -112,7 +112,7 @@ fn run_due_files(
     payment_files: &PaymentFiles<'_>,
     taken: &LoadedRules,
     progress: &mut DayEndProgress,
-) -> Result<Option<BusinessDate>, FilesError> {
+) -> Result<Option<BusinessDate>, PaymentFilesError> {
     payment_files.for_each_due(taken, |due| {
         let entry = match due {
             DueWork::File(entry) => entry,
@@ -122,7 +122,7 @@ fn run_due_files(
             }
         };
         let name = entry.file.message_id.clone();
-        match payment_files.resume(entry) {
+        match payment_files.execute_due_items(entry) {
             Ok(_outcome) => progress.files.push(name),
             Err(error) => progress.skipped.push((name, error.to_string())),
         }

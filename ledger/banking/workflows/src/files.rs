@@ -10,7 +10,7 @@ mod payee_names;
 mod remaining_work;
 mod standing;
 
-pub use error::FilesError;
+pub use error::PaymentFilesError;
 pub use fen_payments::standing::{Recurrence, RegistrationSummary};
 pub use parties::{FileParties, PartyTotal};
 pub use payee_names::{NAMED_PAYEES_MAX, NamedPayees, named_payees};
@@ -22,19 +22,19 @@ use fen_book::payment_files::{
 };
 use fen_book::{AccountId, BusinessDate, EVENTS_MAX};
 use fen_connection::TextNodes;
-use fen_payments::booking_dates::MovedItems;
+use fen_payments::booking_dates::RescheduledItems;
 use fen_payments::file_store::{
-    FileInspection, FileStore, FileStoreError, Submission, content_of_new, erase_everywhere, format_sum,
-    inspect as look_at,
+    FileInspection, FileStore, FileStoreError, Submission, content_of_new, erase_texts_on_all_nodes,
+    format_sum, inspect as look_at,
 };
 use fen_payments::item::{Item, ItemSource};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
 use fen_payments::legacy_accounts::ResolvingSource;
-use fen_payments::preview::{Rejections, preview};
+use fen_payments::preview::{PredictedRejections, preview};
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::{self, Duplicates};
 use fen_payments::report::{lines, status_report};
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::RunResult;
 use fen_payments::texts::{RemittanceInfo, RemittanceStore};
 use fen_payments::uploads;
@@ -60,7 +60,7 @@ pub enum DueWork<'e> {
     /// A file with items to execute.
     File(&'e BatchEntry),
     /// Standing instructions that the caller is not authorised to run.
-    Unauthorised(FilesError),
+    Unauthorised(PaymentFilesError),
 }
 
 /// A progress event during file processing.
@@ -76,15 +76,15 @@ pub enum FileEvent<'s> {
 
 /// A file's contents and the predicted result of submitting it.
 #[derive(Debug)]
-pub struct Check {
+pub struct FileCheckResult {
     /// Findings from the file alone.
     pub inspection: FileInspection,
     /// Items that are booked on a date other than the requested one.
-    pub rescheduled: Vec<MovedItems>,
+    pub rescheduled: Vec<RescheduledItems>,
     /// Payments that earlier files already made.
     pub repeats: Duplicates,
     /// Items that the ledger would reject.
-    pub rejections: Rejections,
+    pub rejections: PredictedRejections,
     /// The file's state, if it has already been submitted.
     pub existing_state: Option<BatchState>,
     /// The business date.
@@ -110,7 +110,7 @@ pub struct SubmittedFile {
     /// Findings from checking the file.
     pub inspection: FileInspection,
     /// Items that are booked on a date other than the requested one.
-    pub rescheduled: Vec<MovedItems>,
+    pub rescheduled: Vec<RescheduledItems>,
     /// Whether the file was new to the registry.
     pub is_new: bool,
     /// Items skipped because earlier files already paid them.
@@ -119,7 +119,7 @@ pub struct SubmittedFile {
 
 /// The result of erasing remittance texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct EraseResult {
+pub struct EraseRemittanceTextsResult {
     /// Whether there was anything to erase.
     pub existed: bool,
     /// The nodes that still have the texts, each with the reason.
@@ -129,7 +129,7 @@ pub struct EraseResult {
 /// The rules for accepting a file, and their source text, which is stored with the file.
 #[derive(Clone, Debug, Default)]
 pub struct LoadedRules {
-    rules: Rules,
+    rules: PaymentFileRules,
     text: String,
 }
 
@@ -139,12 +139,12 @@ impl LoadedRules {
     /// # Errors
     /// Returns an error message that includes the location.
     pub fn parse_rules(bytes: &[u8]) -> Result<Self, String> {
-        let text = Rules::decode(bytes)?;
-        Ok(Self { rules: Rules::parse(&text)?, text })
+        let text = PaymentFileRules::decode(bytes)?;
+        Ok(Self { rules: PaymentFileRules::parse(&text)?, text })
     }
 
     /// Returns the parsed rules.
-    pub fn rules(&self) -> &Rules {
+    pub fn rules(&self) -> &PaymentFileRules {
         &self.rules
     }
 
@@ -155,7 +155,7 @@ impl LoadedRules {
 }
 
 /// Returns the current date and minute in the time zone of `rules`.
-pub fn now(rules: &Rules) -> (Day, u16) {
+pub fn now(rules: &PaymentFileRules) -> (Day, u16) {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     rules.local_time(i64::try_from(seconds).unwrap_or(0))
 }
@@ -181,20 +181,20 @@ pub fn check_offline(
     loaded_rules: &LoadedRules,
     message_id: Option<&str>,
     on_progress: &mut dyn FnMut(u64),
-) -> Result<Check, FilesError> {
+) -> Result<FileCheckResult, PaymentFilesError> {
     let now = loaded_rules.now();
     let submission =
         Submission { by: "", message_id, today: now.0, now, chain_max: EVENTS_MAX, only_new: false };
     let inspection = look_at(path, &loaded_rules.rules, &submission, on_progress)?;
-    Ok(Check::of(inspection, loaded_rules, &submission))
+    Ok(FileCheckResult::of(inspection, loaded_rules, &submission))
 }
 
-impl Check {
+impl FileCheckResult {
     fn of(inspection: FileInspection, loaded_rules: &LoadedRules, submission: &Submission<'_>) -> Self {
         Self {
             rescheduled: inspection.moved_items(&loaded_rules.rules, submission),
             repeats: Duplicates::default(),
-            rejections: Rejections::default(),
+            rejections: PredictedRejections::default(),
             existing_state: None,
             today: submission.today,
             inspection,
@@ -242,7 +242,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn business_date(&self) -> Result<Option<Day>, FilesError> {
+    pub fn business_date(&self) -> Result<Option<Day>, PaymentFilesError> {
         Ok(self.books.business_date()?.and_then(|date| Day::from_number(date.get())))
     }
 
@@ -251,7 +251,7 @@ impl<'b> PaymentFiles<'b> {
         loaded_rules: &LoadedRules,
         submitted_by: &'s str,
         message_id: Option<&'s str>,
-    ) -> Result<Submission<'s>, FilesError> {
+    ) -> Result<Submission<'s>, PaymentFilesError> {
         let today = self.business_date()?.unwrap_or(loaded_rules.now().0);
         let chain_max = self.books.batch_limits().chain;
         Ok(Submission {
@@ -268,12 +268,12 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the whole file would be rejected or a ledger request fails.
-    pub fn check(
+    pub fn dry_run(
         &self,
         path: &Path,
         loaded_rules: &LoadedRules,
         message_id: Option<&str>,
-    ) -> Result<Check, FilesError> {
+    ) -> Result<FileCheckResult, PaymentFilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.submission(loaded_rules, "", message_id)?);
         let mut inspection =
             look_at(path, rules, &submission, &mut |bytes| self.notify(FileEvent::Read(bytes)))?;
@@ -281,7 +281,7 @@ impl<'b> PaymentFiles<'b> {
             inspection = inspection.for_new_ledger(rules);
             check_first_date(&inspection, submission.now.0)?;
         }
-        let mut check = Check::of(inspection, loaded_rules, &submission);
+        let mut check = FileCheckResult::of(inspection, loaded_rules, &submission);
         if let Some(known) = self.registry_entry(&check.inspection.file)? {
             if !known.file.is_same_as(&check.inspection.file) {
                 return Err(FileStoreError::Rejected(content_mismatch(&check.inspection, &known)).into());
@@ -295,7 +295,8 @@ impl<'b> PaymentFiles<'b> {
             let source = fen_payments::open::open(BufReader::with_capacity(1 << 20, file), rules)?;
             Ok(Box::new(ResolvingSource::new(source, &known)))
         };
-        check.repeats = repeats::find(&self.books, &self.store, &check.inspection, &reopen)?;
+        check.repeats =
+            repeats::find_duplicate_payments(&self.books, &self.store, &check.inspection, &reopen)?;
         let first_on = Day::from_number(check.inspection.file.first_on.get()).unwrap_or(Day::MIN);
         check.rejections = preview(&self.books, rules, reopen()?.as_mut(), first_on)?;
         Ok(check)
@@ -313,22 +314,22 @@ impl<'b> PaymentFiles<'b> {
         loaded_rules: &LoadedRules,
         (submitted_by, message_id): (&str, Option<&str>),
         is_confirmed: bool,
-    ) -> Result<BatchEntry, FilesError> {
+    ) -> Result<BatchEntry, PaymentFilesError> {
         let duplicate_policy = if is_confirmed { DuplicatePolicy::PayAgain } else { DuplicatePolicy::Hold };
-        Ok(self.register(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?.entry)
+        Ok(self.submit_with_findings(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?.entry)
     }
 
     /// Like [`Self::submit`], but also returns the findings from checking the file.
     ///
     /// # Errors
     /// Same as `submit`.
-    pub fn register(
+    pub fn submit_with_findings(
         &self,
         path: &Path,
         loaded_rules: &LoadedRules,
         (submitted_by, message_id): (&str, Option<&str>),
         duplicate_policy: DuplicatePolicy,
-    ) -> Result<SubmittedFile, FilesError> {
+    ) -> Result<SubmittedFile, PaymentFilesError> {
         let only_new = duplicate_policy == DuplicatePolicy::PayOnlyNew;
         let submission = Submission { only_new, ..self.submission(loaded_rules, submitted_by, message_id)? };
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
@@ -362,8 +363,8 @@ impl<'b> PaymentFiles<'b> {
                 let rescheduled = inspection.moved_items(&loaded_rules.rules, &submission);
                 Ok(SubmittedFile { entry, inspection, rescheduled, is_new, skipped })
             }
-            Err(FilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
-                let known = self.registry_entry(&inspection.file)?.ok_or(FilesError::Unknown)?;
+            Err(PaymentFilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
+                let known = self.registry_entry(&inspection.file)?.ok_or(PaymentFilesError::Unknown)?;
                 Err(FileStoreError::Rejected(content_mismatch(&inspection, &known)).into())
             }
             Err(error) => Err(error),
@@ -371,34 +372,40 @@ impl<'b> PaymentFiles<'b> {
     }
 
     /// Rejects a file that repeats earlier payments, and deletes its stored copy.
-    fn hold_if_duplicates(&self, inspection: &FileInspection) -> Result<(), FilesError> {
+    fn hold_if_duplicates(&self, inspection: &FileInspection) -> Result<(), PaymentFilesError> {
         let stored = self.store.open_stored(&inspection.file)?;
-        let found = repeats::find(&self.books, &self.store, inspection, &|| stored.source());
+        let found =
+            repeats::find_duplicate_payments(&self.books, &self.store, inspection, &|| stored.open_items());
         if found.as_ref().is_ok_and(|found| found.count == 0) {
             return Ok(());
         }
         self.store.remove(&inspection.file)?;
-        Err(FilesError::Repeats(found?))
+        Err(PaymentFilesError::Repeats(found?))
     }
 
     /// Rejects the items that earlier files already paid, so that only the rest are executed.
-    fn skip_duplicates(&self, inspection: &FileInspection, is_new: bool) -> Result<Duplicates, FilesError> {
+    fn skip_duplicates(
+        &self,
+        inspection: &FileInspection,
+        is_new: bool,
+    ) -> Result<Duplicates, PaymentFilesError> {
         let stored = self.store.open_stored(&inspection.file)?;
-        let found = repeats::find(&self.books, &self.store, inspection, &|| stored.source());
+        let found =
+            repeats::find_duplicate_payments(&self.books, &self.store, inspection, &|| stored.open_items());
         let error = match &found {
             Ok(found) if found.count == 0 => return Ok(Duplicates::default()),
             Ok(found) if found.new_count == 0 => {
                 let message = "the file has no new items: earlier files already paid all of them";
                 Some(
                     FileError::of(Reason::Duplicate, "", message)
-                        .help("nothing was executed, and no action is needed"),
+                        .with_help("nothing was executed, and no action is needed"),
                 )
             }
             Ok(_) if inspection.file.acceptance != Acceptance::Items => {
                 let message = "the file is all-or-nothing, and earlier files already paid some of its items";
                 Some(
                     FileError::of(Reason::Duplicate, "group header", message)
-                        .help("send the new payments in a separate file"),
+                        .with_help("send the new payments in a separate file"),
                 )
             }
             Ok(_) | Err(_) => None,
@@ -414,7 +421,7 @@ impl<'b> PaymentFiles<'b> {
         Ok(found)
     }
 
-    fn registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, FilesError> {
+    fn registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, PaymentFilesError> {
         let entries = self.by_message_id(Some(&file.message_id))?;
         Ok(entries.into_iter().find(|entry| entry.file.key == file.key))
     }
@@ -423,7 +430,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn all(&self) -> Result<Vec<BatchEntry>, FilesError> {
+    pub fn list_files(&self) -> Result<Vec<BatchEntry>, PaymentFilesError> {
         let mut entries = self.by_message_id(None)?;
         entries.reverse();
         Ok(entries)
@@ -433,7 +440,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn by_message_id(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, FilesError> {
+    pub fn by_message_id(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, PaymentFilesError> {
         let mut entries = self.books.batches(message_id)?;
         entries.sort_by_key(|entry| entry.submitted_at);
         Ok(entries)
@@ -443,27 +450,30 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if there is no such file.
-    pub fn find(&self, key: u128) -> Result<BatchEntry, FilesError> {
-        self.by_message_id(None)?.into_iter().find(|entry| entry.file.key == key).ok_or(FilesError::Unknown)
+    pub fn find(&self, key: u128) -> Result<BatchEntry, PaymentFilesError> {
+        self.by_message_id(None)?
+            .into_iter()
+            .find(|entry| entry.file.key == key)
+            .ok_or(PaymentFilesError::Unknown)
     }
 
     /// Returns a file's current registry entry.
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn reload(&self, entry: &BatchEntry) -> Result<BatchEntry, FilesError> {
-        self.registry_entry(&entry.file)?.ok_or(FilesError::Unknown)
+    pub fn reload(&self, entry: &BatchEntry) -> Result<BatchEntry, PaymentFilesError> {
+        self.registry_entry(&entry.file)?.ok_or(PaymentFilesError::Unknown)
     }
 
     /// Sends a command about a file to the registry.
     ///
     /// # Errors
     /// Returns an error if the registry rejects it.
-    pub fn send_command(&self, command: &BatchOrder) -> Result<BatchEntry, FilesError> {
+    pub fn send_command(&self, command: &BatchOrder) -> Result<BatchEntry, PaymentFilesError> {
         let reply = self.books.registry(command)?;
         match (reply.outcome.status, reply.entry) {
             (BatchStatus::Created | BatchStatus::Exists, Some(entry)) => Ok(*entry),
-            (status, _) => Err(FilesError::Rejected(status)),
+            (status, _) => Err(PaymentFilesError::Rejected(status)),
         }
     }
 
@@ -477,7 +487,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// After an error, completed work is kept and a retry resumes.
-    pub fn resume(&self, entry: &BatchEntry) -> Result<Option<RunResult>, FilesError> {
+    pub fn execute_due_items(&self, entry: &BatchEntry) -> Result<Option<RunResult>, PaymentFilesError> {
         let mut finished = None;
         if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
             let stored = self.store.find(entry)?;
@@ -497,9 +507,9 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the file is not stored locally or no node is reachable.
-    pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, FilesError> {
+    pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, PaymentFilesError> {
         let Some(nodes) = &self.nodes else { return Ok(Vec::new()) };
-        Ok(self.store.find(entry)?.replicate(&**nodes)?)
+        Ok(self.store.find(entry)?.replicate_remittance_texts(&**nodes)?)
     }
 
     fn report_missing_nodes(&self, result: Result<Vec<String>, impl ToString>) {
@@ -513,7 +523,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the file is not stored locally or the report cannot be written.
-    pub fn report(&self, entry: &BatchEntry, format: ReportFormat) -> Result<Vec<u8>, FilesError> {
+    pub fn report(&self, entry: &BatchEntry, format: ReportFormat) -> Result<Vec<u8>, PaymentFilesError> {
         let mut out = Vec::new();
         self.write_report(entry, format, &mut out)?;
         Ok(out)
@@ -528,14 +538,18 @@ impl<'b> PaymentFiles<'b> {
         entry: &BatchEntry,
         format: ReportFormat,
         mut out: &mut dyn Write,
-    ) -> Result<(), FilesError> {
+    ) -> Result<(), PaymentFilesError> {
         if needs_outcome_fetch(&self.store, entry)? {
-            self.resume(entry)?;
+            self.execute_due_items(entry)?;
         }
         let (stored, is_cancelled) = (self.store.find(entry)?, entry.state == BatchState::Cancelled);
         Ok(match format {
-            ReportFormat::Csv => lines::write(&mut out, &stored, is_cancelled, lines::LineFormat::Csv),
-            ReportFormat::Ndjson => lines::write(&mut out, &stored, is_cancelled, lines::LineFormat::Ndjson),
+            ReportFormat::Csv => {
+                lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::LineFormat::Csv)
+            }
+            ReportFormat::Ndjson => {
+                lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::LineFormat::Ndjson)
+            }
             ReportFormat::StatusReport => status_report::write(out, entry, &stored, &utc_now()),
         }?)
     }
@@ -545,25 +559,29 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the file is stored neither locally nor on the nodes, or the disk fails.
-    pub fn erase(&self, entry: &BatchEntry, payment: Option<&str>) -> Result<EraseResult, FilesError> {
+    pub fn erase_remittance_texts(
+        &self,
+        entry: &BatchEntry,
+        payment: Option<&str>,
+    ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
         let item = payment.map(|id| Item { end_to_end_id: id.to_owned(), ..Item::default() });
         let erased_locally = match self.store.find(entry) {
-            Ok(stored) => stored.erase(item.as_ref())?,
+            Ok(stored) => stored.erase_remittance_texts(item.as_ref())?,
             Err(error) if self.nodes.is_none() => return Err(error.into()),
             Err(_not_local) => false,
         };
         let Some(nodes) = &self.nodes else {
-            return Ok(EraseResult { existed: erased_locally, missing: Vec::new() });
+            return Ok(EraseRemittanceTextsResult { existed: erased_locally, missing: Vec::new() });
         };
-        let (missing, erased_on_nodes) = erase_everywhere(nodes, entry, item.as_ref())?;
-        Ok(EraseResult { existed: erased_locally || erased_on_nodes, missing })
+        let (missing, erased_on_nodes) = erase_texts_on_all_nodes(nodes, entry, item.as_ref())?;
+        Ok(EraseRemittanceTextsResult { existed: erased_locally || erased_on_nodes, missing })
     }
 
     /// Returns the files that may have work to execute, in submission order.
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn runnable(&self) -> Result<Vec<BatchEntry>, FilesError> {
+    pub fn runnable_files(&self) -> Result<Vec<BatchEntry>, PaymentFilesError> {
         let mut entries = self.by_message_id(None)?;
         entries.retain(is_runnable);
         Ok(entries)
@@ -580,7 +598,7 @@ impl<'b> PaymentFiles<'b> {
         &self,
         loaded_rules: &LoadedRules,
         mut each: impl FnMut(DueWork<'_>),
-    ) -> Result<Option<BusinessDate>, FilesError> {
+    ) -> Result<Option<BusinessDate>, PaymentFilesError> {
         let next_standing = match self.register_standing(loaded_rules) {
             Err(error) if error.is_permission_denied() => {
                 each(DueWork::Unauthorised(error));
@@ -590,19 +608,25 @@ impl<'b> PaymentFiles<'b> {
         };
         let business_date = self.books.business_date()?;
         let is_due = |entry: &BatchEntry| business_date.is_none_or(|today| entry.next_on <= today);
-        self.runnable()?.iter().filter(|entry| is_due(entry)).for_each(|entry| each(DueWork::File(entry)));
+        self.runnable_files()?
+            .iter()
+            .filter(|entry| is_due(entry))
+            .for_each(|entry| each(DueWork::File(entry)));
         let is_later = |entry: &BatchEntry| business_date.is_some_and(|today| entry.next_on > today);
-        let later = self.runnable()?.into_iter().filter(is_later).map(|entry| entry.next_on);
+        let later = self.runnable_files()?.into_iter().filter(is_later).map(|entry| entry.next_on);
         Ok(later.chain(next_standing).min())
     }
 }
 
 /// Rejects a loan file that would give a new ledger a first business date that looks mistyped.
-fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), FilesError> {
-    let Some(message) = inspection.starts_on.and_then(|first| first_day::implausibility(first, today)) else {
+fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), PaymentFilesError> {
+    let Some(message) =
+        inspection.starts_on.and_then(|first| first_day::implausible_first_date_reason(first, today))
+    else {
         return Ok(());
     };
-    let error = FileError::of(Reason::DateInvalid, "", message).help("check the years in the loans' dates");
+    let error =
+        FileError::of(Reason::DateInvalid, "", message).with_help("check the years in the loans' dates");
     Err(FileStoreError::Rejected(error).into())
 }
 
@@ -614,15 +638,15 @@ fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileErro
         let (registered, found) = (describe(&known.file), describe(&inspection.file));
         let message = format!("the file was registered with {registered}, but now has {found}");
         return FileError::of(Reason::ControlSumWrong, "", message)
-            .help("none of it is paid: cancel it, and submit it under a different message id");
+            .with_help("none of it is paid: cancel it, and submit it under a different message id");
     }
     if known.file.content == content_of_new(inspection.file.content) {
         let message = "only the new payments in this file were accepted";
         return FileError::of(Reason::MessageDuplicate, "", message)
-            .help("repeat with --only-new to resume them; to pay the others again, submit it under another --message-id");
+            .with_help("repeat with --only-new to resume them; to pay the others again, submit it under another --message-id");
     }
     let message = format!("message id '{}' was used for another file", inspection.file.message_id);
-    FileError::of(Reason::MessageDuplicate, "", message).help("use a new message id for each new file")
+    FileError::of(Reason::MessageDuplicate, "", message).with_help("use a new message id for each new file")
 }
 
 /// Returns the current UTC time in ISO 20022 format.
@@ -646,7 +670,7 @@ pub fn on_one_line(text: &str) -> String {
 
 /// Returns the counterparty and purpose as the payer wrote them, from the point of view of the credited or
 /// the debited account.
-pub fn reason(written: Option<RemittanceInfo>, is_credit: bool) -> Option<String> {
+pub fn payment_narrative(written: Option<RemittanceInfo>, is_credit: bool) -> Option<String> {
     let texts = written?.texts;
     let counterparty = if is_credit { texts.debtor.name } else { texts.creditor.name };
     let parts = [counterparty, texts.remittance.join(" "), texts.reference].into_iter();

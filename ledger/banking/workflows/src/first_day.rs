@@ -10,7 +10,7 @@ const DAYS_AHEAD_MAX: i64 = 31;
 
 /// Returns the reason why `first` is an implausible first business date, or `None` if it is plausible. Past
 /// dates are allowed as far back as a single day-end can close.
-pub fn implausibility(first: Day, today: Day) -> Option<LocalizableMessage> {
+pub fn implausible_first_date_reason(first: Day, today: Day) -> Option<LocalizableMessage> {
     let ahead = i64::from(today.days_until(first));
     let is_near = (-DAYS_AT_ONCE_MAX..=DAYS_AHEAD_MAX).contains(&ahead);
     let days = ahead.abs();
@@ -32,10 +32,10 @@ mod tests {
         let day = |text: &str| Day::parse(text).unwrap();
         let today = day("2026-12-22");
         for first in ["2062-12-22", "1926-12-22", "2027-12-22"] {
-            assert!(implausibility(day(first), today).is_some(), "{first}");
+            assert!(implausible_first_date_reason(day(first), today).is_some(), "{first}");
         }
         for first in ["2026-12-22", "2027-01-02", "2024-01-31", "2017-01-01"] {
-            assert_eq!(implausibility(day(first), today), None, "{first}");
+            assert_eq!(implausible_first_date_reason(day(first), today), None, "{first}");
         }
     }
 }

@@ -7,7 +7,7 @@ use fen_terms::shown::{currency, decimal, unsigned_money};
 use fen_terms::{Currency, Money};
 
 /// Formats a total over accounts, which may exceed the range of a single account's amount.
-pub fn total(ledger: u32, total: Total) -> String {
+pub fn format_total(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| unsigned_money(ledger, minor))
 }
 
@@ -18,7 +18,7 @@ pub fn decimals(ledger: u32) -> u8 {
 
 /// Parses an amount in major units of a ledger's currency, such as `1234.50`, into minor units. Thousands
 /// separators are not allowed, because `1,234` and `2.000` mean different things in different countries.
-pub fn amount(text: &str, ledger: u32) -> Option<u128> {
+pub fn parse_amount(text: &str, ledger: u32) -> Option<u128> {
     let decimals = decimals(ledger);
     // `2.000` means two thousand in some locales.
     let is_unambiguous =
@@ -28,26 +28,26 @@ pub fn amount(text: &str, ledger: u32) -> Option<u128> {
 
 /// Parses an amount that may have thousands separators as printed, such as `1,234.50`, so that it can be
 /// copied from a page.
-pub fn grouped_amount(text: &str, ledger: u32) -> Option<u128> {
+pub fn parse_grouped_amount(text: &str, ledger: u32) -> Option<u128> {
     let ungrouped = text.replace(',', "");
-    let minor = amount(&ungrouped, ledger)?;
+    let minor = parse_amount(&ungrouped, ledger)?;
     let is_as_printed = ungrouped == text || decimal(&ungrouped) == text;
     is_as_printed.then_some(minor)
 }
 
 /// Returns an example amount in a ledger's currency: `1234.50`.
-pub fn example(ledger: u32) -> String {
+pub fn example_amount(ledger: u32) -> String {
     Money::new(123_450).display(decimals(ledger)).to_string()
 }
 
-/// Formats minor units in the form that [`amount`] parses: `1234.50`.
+/// Formats minor units in the form that [`parse_amount`] parses: `1234.50`.
 pub fn format_input(ledger: u32, minor: u128) -> String {
     Money::new(minor).display(decimals(ledger)).to_string()
 }
 
 /// Formats an account's balance from its holder's point of view. The bank's own asset accounts count debits
 /// as positive.
-pub fn balance(account: &Account) -> String {
+pub fn format_balance(account: &Account) -> String {
     let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
     let (normal_side, opposite_side) = if is_asset { (debits, credits) } else { (credits, debits) };
@@ -56,12 +56,12 @@ pub fn balance(account: &Account) -> String {
 }
 
 /// Formats an amount with its ledger's currency: `1,234.50 CNY`.
-pub fn money_in(ledger: u32, minor: u128) -> String {
+pub fn format_money(ledger: u32, minor: u128) -> String {
     format!("{} {}", unsigned_money(ledger, minor), currency(ledger))
 }
 
 /// Formats an id for users: short ids in decimal, long ones as a UUID.
-pub fn id(id: u128) -> String {
+pub fn format_id(id: u128) -> String {
     u64::try_from(id).map_or_else(|_| uuid::Uuid::from_u128(id).to_string(), |short| short.to_string())
 }
 
@@ -71,7 +71,7 @@ pub fn id(id: u128) -> String {
 /// Returns an error message if the text is not a valid id.
 pub fn parse_id(text: &str) -> Result<u128, String> {
     let text = fen_json::Json::Text(std::borrow::Cow::Borrowed(text));
-    fen_json::id(&text, &fen_json::Path::Root).map_err(|error| error.reason)
+    fen_json::id(&text, &fen_json::FieldPath::Root).map_err(|error| error.reason)
 }
 
 /// Returns whether a transfer's id is meaningful to users. The ids of the bank's internal transfers are not.
@@ -81,14 +81,14 @@ pub fn has_user_id(id: TransferId) -> bool {
 
 /// Returns whether a loan posting is the first of its event, and so carries the id by which the event is
 /// reversed. This includes day-end collections. The ids of all other postings are their own timestamps.
-pub fn has_loan_event_id(posting: &fen_book::Transfer) -> bool {
+pub fn is_first_posting_of_loan_event(posting: &fen_book::Transfer) -> bool {
     let generated = u128::from(u64::MAX) << 64 | u128::from(posting.timestamp.get());
     fen_ledger::loan_posting(posting).is_some() && posting.id.get() != generated
 }
 
 /// Formats a ratio as a percentage with two decimal places, rounded half up. Returns `-` if the total is
 /// zero.
-pub fn ratio(part: i128, total: i128) -> String {
+pub fn format_percentage(part: i128, total: i128) -> String {
     let (Ok(part), Ok(total)) = (u128::try_from(part), u128::try_from(total)) else {
         return "-".to_owned();
     };
@@ -105,31 +105,31 @@ mod tests {
 
     #[test]
     fn ids_are_short_or_uuids() {
-        assert_eq!(id(4711), "4711");
-        assert_eq!(id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
+        assert_eq!(format_id(4711), "4711");
+        assert_eq!(format_id(u128::from(u64::MAX) + 1), "00000000-0000-0001-0000-000000000000");
         assert_eq!(parse_id("0x1267"), Ok(4711));
         assert!(parse_id("anna").is_err());
     }
 
     #[test]
     fn ratio_is_rounded_once() {
-        assert_eq!(ratio(1, 3), "33.33 %");
-        assert_eq!(ratio(2, 3), "66.67 %");
-        assert_eq!(ratio(5, 5), "100.00 %");
-        assert_eq!(ratio(0, 0), "-");
+        assert_eq!(format_percentage(1, 3), "33.33 %");
+        assert_eq!(format_percentage(2, 3), "66.67 %");
+        assert_eq!(format_percentage(5, 5), "100.00 %");
+        assert_eq!(format_percentage(0, 0), "-");
     }
 
     #[test]
     fn amounts_must_be_plain_major_units() {
-        assert_eq!(amount("1234.5", 156), Some(123_450));
-        assert_eq!(amount("7", 392), Some(7));
+        assert_eq!(parse_amount("1234.5", 156), Some(123_450));
+        assert_eq!(parse_amount("7", 392), Some(7));
         for text in ["1,234.50", "1.234,50", "1.005", "-5", "", "5 CNY", "2.000"] {
-            assert_eq!(amount(text, 156), None, "{text}");
+            assert_eq!(parse_amount(text, 156), None, "{text}");
         }
-        assert_eq!(grouped_amount("1,234,567.5", 156), Some(123_456_750));
-        assert_eq!(grouped_amount("1234.50", 156), Some(123_450));
+        assert_eq!(parse_grouped_amount("1,234,567.5", 156), Some(123_456_750));
+        assert_eq!(parse_grouped_amount("1234.50", 156), Some(123_450));
         for text in ["1,50", "1.234,50", "12,34,567", ",5", "1,234.5,0", "1,2345"] {
-            assert_eq!(grouped_amount(text, 156), None, "{text}");
+            assert_eq!(parse_grouped_amount(text, 156), None, "{text}");
         }
     }
 }

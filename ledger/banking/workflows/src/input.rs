@@ -11,20 +11,20 @@ use fen_book::purpose::register::PARTIES_MAX;
 use fen_book::purpose::rule::PAYEES_MAX;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_json::loans::business_date;
-use fen_json::{FieldError, Json, Path, terms};
+use fen_json::{FieldError, FieldPath, Json, terms};
 use fen_terms::{Day, Percent, Rate};
 
 /// Returns the error for a field.
-pub fn invalid(field: &str, reason: impl Into<String>) -> FieldError {
-    Path::Root.field(field).error(reason)
+pub fn field_error(field: &str, reason: impl Into<String>) -> FieldError {
+    FieldPath::Root.field(field).error(reason)
 }
 
 /// Parses a date.
 ///
 /// # Errors
 /// Returns an error if the text is not a supported date.
-pub fn day(field: &str, text: &str) -> Result<Day, FieldError> {
-    terms::day(&Json::Text(text.into()), &Path::Root.field(field))
+pub fn parse_date(field: &str, text: &str) -> Result<Day, FieldError> {
+    terms::day(&Json::Text(text.into()), &FieldPath::Root.field(field))
 }
 
 /// Parses a percentage.
@@ -32,7 +32,7 @@ pub fn day(field: &str, text: &str) -> Result<Day, FieldError> {
 /// # Errors
 /// Returns an error if the text is not a percentage from 0 to 10,000.
 pub fn percent(field: &str, text: &str) -> Result<Percent, FieldError> {
-    terms::percent(&Json::Text(text.into()), &Path::Root.field(field))
+    terms::percent(&Json::Text(text.into()), &FieldPath::Root.field(field))
 }
 
 /// Parses an annual or a daily interest rate. The annual rate takes precedence.
@@ -53,7 +53,7 @@ pub fn penalty_rate(rate: Percent) -> Result<u32, FieldError> {
     let exact = millionths.checked_div(denominator).filter(|quotient| quotient * denominator == millionths);
     exact.and_then(|quotient| u32::try_from(quotient).ok()).ok_or_else(|| {
         let reason = format!("{rate} is too precise: a penalty rate has at most four decimal places");
-        invalid("penalty_rate", reason)
+        field_error("penalty_rate", reason)
     })
 }
 
@@ -64,7 +64,7 @@ pub fn penalty_rate(rate: Percent) -> Result<u32, FieldError> {
 pub fn effective_on(on: Option<Day>) -> Result<BusinessDate, FieldError> {
     match on {
         Some(day) if day.number() <= 0 => {
-            Err(invalid("effective_on", format!("{day} is before 1970-01-02: check the year")))
+            Err(field_error("effective_on", format!("{day} is before 1970-01-02: check the year")))
         }
         Some(day) => Ok(business_date(day)),
         None => Ok(BusinessDate::default()),
@@ -72,12 +72,12 @@ pub fn effective_on(on: Option<Day>) -> Result<BusinessDate, FieldError> {
 }
 
 /// Converts the paying account. Without one, the ledger uses the loan's own account.
-pub fn payer(account: Option<u128>) -> AccountId {
+pub fn payer_account_id(account: Option<u128>) -> AccountId {
     account.map(AccountId::new).unwrap_or_default()
 }
 
 /// Builds a disbursement of `minor` units. The product supplies the terms that are `None`.
-pub fn disbursement(
+pub fn disbursement_action(
     product_id: u128,
     account: u128,
     minor: u128,
@@ -94,7 +94,7 @@ pub fn disbursement(
 }
 
 /// Builds a charge. Without a due date it is due on `default_due_on`, its effective date.
-pub fn charge(
+pub fn charge_action(
     kind: ChargeKind,
     amount: Amount,
     due_on: Option<Day>,
@@ -111,12 +111,15 @@ pub fn charge(
 ///
 /// # Errors
 /// Returns an error if only one of them is specified.
-pub fn shift(from: Option<Day>, to: Option<Day>) -> Result<Option<(BusinessDate, BusinessDate)>, FieldError> {
+pub fn due_date_shift(
+    from: Option<Day>,
+    to: Option<Day>,
+) -> Result<Option<(BusinessDate, BusinessDate)>, FieldError> {
     match (from, to) {
         (Some(from), Some(to)) => Ok(Some((business_date(from), business_date(to)))),
         (None, None) => Ok(None),
-        (Some(_), None) => Err(invalid("to", "is missing")),
-        (None, Some(_)) => Err(invalid("from", "is missing")),
+        (Some(_), None) => Err(field_error("to", "is missing")),
+        (None, Some(_)) => Err(field_error("from", "is missing")),
     }
 }
 
@@ -124,7 +127,7 @@ pub fn shift(from: Option<Day>, to: Option<Day>) -> Result<Option<(BusinessDate,
 pub(crate) fn check_agreement(action: &AgreementAction) -> Result<(), FieldError> {
     if let AgreementAction::Hold { amount, released_by, .. } = action {
         if *amount == Amount::ZERO {
-            return Err(invalid("amount", "must be greater than 0"));
+            return Err(field_error("amount", "must be greater than 0"));
         }
         check_length("released_by", released_by.len(), PARTIES_MAX)?;
     }
@@ -135,7 +138,7 @@ pub(crate) fn check_agreement(action: &AgreementAction) -> Result<(), FieldError
     if let AgreementAction::SetCustomer(record) = action {
         let limits = [record.day_max, record.year_max, record.balance_max, record.owed_max];
         if record.ledger.is_zero() && limits.iter().any(Option::is_some) {
-            return Err(invalid("ledger", "is missing; limits need a currency, such as 156 for CNY"));
+            return Err(field_error("ledger", "is missing; limits need a currency, such as 156 for CNY"));
         }
     }
     Ok(())
@@ -143,7 +146,7 @@ pub(crate) fn check_agreement(action: &AgreementAction) -> Result<(), FieldError
 
 fn check_length(field: &str, count: usize, count_max: usize) -> Result<(), FieldError> {
     if count > count_max {
-        return Err(invalid(field, format!("{count} elements; at most {count_max} are allowed")));
+        return Err(field_error(field, format!("{count} elements; at most {count_max} are allowed")));
     }
     Ok(())
 }
@@ -212,7 +215,7 @@ mod tests {
             let [first_day, second_day] = [first, second].map(|text| text.and_then(Day::parse));
             let line =
                 json!({"op": "charge", "kind": "fee", "amount": 9, "due_on": first, "effective_on": second});
-            let action = charge(ChargeKind::Fee, Amount::new(9), first_day, second_day);
+            let action = charge_action(ChargeKind::Fee, Amount::new(9), first_day, second_day);
             assert_eq!(
                 effective_on(second_day).map(|on| (on, action)),
                 exec_loan_event(&line).map(|order| (order.effective_on, order.act))
@@ -220,7 +223,7 @@ mod tests {
             let line = json!({"op": "reschedule", "from": first, "to": second});
             let moved = |shift| LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
             assert_eq!(
-                shift(first_day, second_day).map(moved),
+                due_date_shift(first_day, second_day).map(moved),
                 exec_loan_event(&line).map(|order| order.act)
             );
         }
@@ -231,7 +234,7 @@ mod tests {
         for (annual, daily) in [(None, None), (Some("7.2"), None), (None, Some("0.05")), (Some("x"), None)] {
             let line = json!({"op": "disburse", "product_id": 1, "account_id": 2, "amount": 3, "periods": 4,
                 "annual_rate": annual, "daily_rate": daily});
-            let action = rate(annual, daily).map(|rate| disbursement(1, 2, 3, rate, Some(4)));
+            let action = rate(annual, daily).map(|rate| disbursement_action(1, 2, 3, rate, Some(4)));
             assert_eq!(action, exec_loan_event(&line).map(|order| order.act));
         }
     }

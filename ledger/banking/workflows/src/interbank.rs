@@ -21,7 +21,7 @@ fn describe(table: &[(u16, &'static str)], transfer: &Transfer) -> Option<&'stat
 }
 
 /// Returns the description of a payment with another bank, and its id. A return has the id of the returned payment.
-pub fn interbank_payment(transfer: &Transfer) -> Option<(&'static str, Uuid)> {
+pub fn describe_interbank_payment(transfer: &Transfer) -> Option<(&'static str, Uuid)> {
     let id = Uuid::from_u128(transfer.user_data_128);
     describe(&INTERBANK_DESCRIPTIONS, transfer)
         .filter(|_| id.get_version() == Some(Version::Random))
@@ -29,7 +29,7 @@ pub fn interbank_payment(transfer: &Transfer) -> Option<(&'static str, Uuid)> {
 }
 
 /// Returns the description of a card payment or refund.
-pub fn card_payment(transfer: &Transfer) -> Option<&'static str> {
+pub fn describe_card_payment(transfer: &Transfer) -> Option<&'static str> {
     let settlement = u128::from(u64::MAX) << 64 | u128::from(transfer.ledger.get()) << 12 | 0x1fc;
     let is_card =
         [transfer.debit_account_id, transfer.credit_account_id].iter().any(|id| id.get() == settlement);

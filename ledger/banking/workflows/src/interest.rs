@@ -151,7 +151,7 @@ fn calculation_error(status: fen_deposits::DepositStatus) -> InterestError {
 ///
 /// # Errors
 /// Returns an [`InterestError`].
-pub fn explain(
+pub fn explain_deposit_interest(
     books: &dyn Connection,
     account: AccountId,
     each_day: bool,
@@ -183,7 +183,7 @@ pub fn explain(
 ///
 /// # Errors
 /// Returns an [`InterestError`].
-pub fn correction(
+pub fn value_date_correction(
     books: &dyn Connection,
     account: AccountId,
     transfer: TransferId,
@@ -192,7 +192,7 @@ pub fn correction(
     let earned = |value_date_override| -> Result<Correction, InterestError> {
         let DepositHistory { deposit, reversals, today, .. } =
             load_deposit_history(books, account, value_date_override)?;
-        let through = posted_through(&deposit, today.unwrap_or(deposit.through));
+        let through = first_unposted_day(&deposit, today.unwrap_or(deposit.through));
         if through <= deposit.opened_on {
             return Ok(Correction { interest: 0, tax: 0 });
         }
@@ -207,7 +207,7 @@ pub fn correction(
 }
 
 /// Returns the first day whose interest has not been posted yet.
-fn posted_through(deposit: &Deposit, today: Day) -> Day {
+fn first_unposted_day(deposit: &Deposit, today: Day) -> Day {
     let Deposit { terms, opened_on, .. } = deposit;
     let running = RunningDeposit { terms, opened_on: *opened_on, has_lowest_half_months: false };
     let next = |from: &Day| running.end_after(*from).filter(|end| end.booked_on < today).map(|end| end.to);

@@ -20,7 +20,7 @@ pub fn spell_amount(language: Language, ledger: u32, minor: u128) -> String {
             let fraction = if decimals == 0 { String::new() } else { format!(" and {fraction}/{unit}") };
             format!("{}{fraction} {}", spell_english_number(units), currency(ledger))
         }
-        Language::Chinese => chinese_money(ledger, decimals, units, fraction),
+        Language::Chinese => spell_chinese_amount(ledger, decimals, units, fraction),
     }
 }
 
@@ -74,7 +74,7 @@ fn spell_english_number(number: u128) -> String {
 }
 
 /// Spells out an amount in the financial numerals used on cheques: `人民币壹仟贰佰元伍角整`.
-fn chinese_money(ledger: u32, decimals: u8, units: u128, fraction: u128) -> String {
+fn spell_chinese_amount(ledger: u32, decimals: u8, units: u128, fraction: u128) -> String {
     let name = match currency(ledger).as_str() {
         "CNY" => "人民币".to_owned(),
         other => other.to_owned(),
@@ -98,8 +98,9 @@ fn chinese_money(ledger: u32, decimals: u8, units: u128, fraction: u128) -> Stri
 /// Spells out an integer in the financial numerals used on cheques.
 fn chinese_number(number: u128) -> String {
     const NUMERALS: [char; 10] = ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
-    const PLACES: [&str; 4] = ["", "拾", "佰", "仟"];
-    const GROUPS: [&str; 10] = ["", "万", "亿", "万亿", "兆", "万兆", "亿兆", "万亿兆", "兆兆", "万兆兆"];
+    const CHINESE_PLACE_UNITS: [&str; 4] = ["", "拾", "佰", "仟"];
+    const CHINESE_GROUP_UNITS: [&str; 10] =
+        ["", "万", "亿", "万亿", "兆", "万兆", "亿兆", "万亿兆", "兆兆", "万兆兆"];
     if number == 0 {
         return NUMERALS[0].to_string();
     }
@@ -114,12 +115,12 @@ fn chinese_number(number: u128) -> String {
                 out.push(NUMERALS[0]);
             }
             out.push(NUMERALS[*digit]);
-            out.push_str(PLACES[power % 4]);
+            out.push_str(CHINESE_PLACE_UNITS[power % 4]);
             (has_pending_zero, has_group) = (false, true);
         }
         if power.is_multiple_of(4) {
             if has_group {
-                out.push_str(GROUPS.get(power / 4).copied().unwrap_or_default());
+                out.push_str(CHINESE_GROUP_UNITS.get(power / 4).copied().unwrap_or_default());
             }
             has_group = false;
         }
@@ -128,7 +129,7 @@ fn chinese_number(number: u128) -> String {
 }
 
 /// Returns the display name of a ledger term such as `special_mention` or `written off`.
-pub fn term(language: Language, name: &str) -> String {
+pub fn localize_term(language: Language, name: &str) -> String {
     language.by_code("term", name).map_or_else(|| name.replace('_', " "), str::to_owned)
 }
 
@@ -157,8 +158,8 @@ mod tests {
         let day = Day::parse("2026-03-02").expect("a day");
         assert_eq!(format_day(Language::English, day), "2 March 2026");
         assert_eq!(format_day(Language::Chinese, day), "2026年3月2日");
-        assert_eq!(term(Language::English, "special_mention"), "special mention");
-        assert_eq!(term(Language::Chinese, "special_mention"), "关注");
-        assert_eq!(term(Language::Chinese, "act/365"), "act/365");
+        assert_eq!(localize_term(Language::English, "special_mention"), "special mention");
+        assert_eq!(localize_term(Language::Chinese, "special_mention"), "关注");
+        assert_eq!(localize_term(Language::Chinese, "act/365"), "act/365");
     }
 }

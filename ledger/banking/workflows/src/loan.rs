@@ -1,7 +1,7 @@
 //! Loan details as shown by commands and pages.
 
 pub use fen_json::loan_reply::{ComponentAmounts, InstalmentView, LoanResponse};
-pub use fen_json::responses::Minor;
+pub use fen_json::responses::MinorUnits;
 
 use fen_terms::{AnnualCost, Draw, Money, Schedule, Terms};
 

@@ -44,7 +44,7 @@ impl CommandOutcome {
 
 /// An error that left a command without an outcome.
 #[derive(Clone, Debug, Error)]
-pub enum OrderError {
+pub enum CommandError {
     /// The command has an invalid field.
     #[error("{field}: {reason}")]
     Field {
@@ -61,7 +61,7 @@ pub enum OrderError {
     InvalidResponse(String),
 }
 
-impl From<FieldError> for OrderError {
+impl From<FieldError> for CommandError {
     fn from(FieldError { field, reason }: FieldError) -> Self {
         Self::Field { field, reason }
     }
@@ -71,19 +71,22 @@ impl From<FieldError> for OrderError {
 ///
 /// # Errors
 /// Returns an error if there is no outcome. A retry with the same ids is idempotent.
-pub fn pay(books: &dyn Connection, transfers: &[Transfer]) -> Result<CommandOutcome, OrderError> {
+pub fn post_transfers(
+    books: &dyn Connection,
+    transfers: &[Transfer],
+) -> Result<CommandOutcome, CommandError> {
     first_outcome(&books.create_transfers(transfers)?)
 }
 
 /// Opens an account, with an overdraft limit in minor units if one is specified.
 ///
 /// # Errors
-/// Same as [`pay`].
+/// Same as [`post_transfers`].
 pub fn open_account(
     books: &dyn Connection,
     account: Account,
     limit: Option<u128>,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     let Some(limit) = limit else { return first_outcome(&books.create_accounts(&[account])?) };
     let opening = AccountOpening { account, limit: Amount::new(limit), ..AccountOpening::default() };
     let Outcome { timestamp, status } =
@@ -94,8 +97,8 @@ pub fn open_account(
 /// Sets an account's overdraft limit, in minor units.
 ///
 /// # Errors
-/// Same as [`pay`].
-pub fn set_limit(books: &dyn Connection, account: u128, limit: u128) -> Result<CommandOutcome, OrderError> {
+/// Same as [`post_transfers`].
+pub fn set_limit(books: &dyn Connection, account: u128, limit: u128) -> Result<CommandOutcome, CommandError> {
     let change = LimitChange { account_id: AccountId::new(account), limit: Amount::new(limit) };
     first_outcome(&books.set_limits(&[change])?)
 }
@@ -103,33 +106,36 @@ pub fn set_limit(books: &dyn Connection, account: u128, limit: u128) -> Result<C
 /// Sends a loan event.
 ///
 /// # Errors
-/// Same as [`pay`].
-pub fn execute_loan_command(books: &dyn Connection, order: LoanOrder) -> Result<CommandOutcome, OrderError> {
+/// Same as [`post_transfers`].
+pub fn execute_loan_command(
+    books: &dyn Connection,
+    order: LoanOrder,
+) -> Result<CommandOutcome, CommandError> {
     first_outcome(&books.apply_loan_events(&[order])?)
 }
 
 /// Sends the loan event `id`, effective on a date or else on the business date.
 ///
 /// # Errors
-/// Same as [`pay`].
-pub fn loan_event(
+/// Same as [`post_transfers`].
+pub fn submit_loan_event(
     books: &dyn Connection,
     id: u128,
     loan_id: u128,
     on: Option<Day>,
     act: LoanAction,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     execute_loan_command(books, LoanOrder { id, loan_id, effective_on: input::effective_on(on)?, act })
 }
 
 /// Validates and sends an account agreement command.
 ///
 /// # Errors
-/// Same as [`pay`].
+/// Same as [`post_transfers`].
 pub fn execute_agreement_command(
     books: &dyn Connection,
     order: AgreementOrder,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     input::check_agreement(&order.act)?;
     first_outcome(&books.execute_agreement_command(&AgreementCommand::Orders(vec![order]))?)
 }
@@ -138,22 +144,22 @@ pub fn execute_agreement_command(
 /// the bank's own actions, and for an assignment of a receivable, whose debtor the ledger looks up.
 ///
 /// # Errors
-/// Same as [`pay`].
-pub fn agree(
+/// Same as [`post_transfers`].
+pub fn change_agreement(
     books: &dyn Connection,
     account: u128,
     on: Option<Day>,
     act: AgreementAction,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     let (account_id, effective_on) = (AccountId::new(account), input::effective_on(on)?);
     execute_agreement_command(books, AgreementOrder { account_id, effective_on, act })
 }
 
-fn unexpected_response() -> OrderError {
-    OrderError::InvalidResponse("its type does not match the command".to_owned())
+fn unexpected_response() -> CommandError {
+    CommandError::InvalidResponse("its type does not match the command".to_owned())
 }
 
-fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, OrderError> {
+fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, CommandError> {
     outcomes.first().map(CommandOutcome::from).ok_or_else(unexpected_response)
 }
 

@@ -3,7 +3,7 @@
 //! **Invariant.** Every follow-up to a payment or reservation has an id derived from the original's id, so it
 //! executes once regardless of how often or by which client it is requested.
 
-use crate::order::{CommandOutcome, OrderError, execute_agreement_command, pay};
+use crate::order::{CommandError, CommandOutcome, execute_agreement_command, post_transfers};
 use fen_accounting::{AccountingError, exchange};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
@@ -16,10 +16,10 @@ use fen_book::{
     AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::{Connection, ConnectionError, report_query};
-use fen_payments::ids::{FileIds, reversal};
+use fen_payments::ids::{FileIds, derive_reversal_id};
 
 /// The default payment code.
-const DEFAULT_CODE: u16 = 1;
+const DEFAULT_PAYMENT_CODE: u16 = 1;
 
 /// A payment order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -42,7 +42,7 @@ pub struct PaymentOrder {
 
 impl PaymentOrder {
     /// Builds the transfer for an immediate payment.
-    pub fn pay(&self) -> Transfer {
+    pub fn to_transfer(&self) -> Transfer {
         Transfer {
             id: TransferId::new(self.id),
             debit_account_id: AccountId::new(self.from),
@@ -59,37 +59,44 @@ impl PaymentOrder {
     ///
     /// # Errors
     /// Returns an error if `seconds` exceeds the maximum timeout.
-    pub fn reserve(&self, seconds: u64) -> Result<Transfer, OrderError> {
-        let timeout = u32::try_from(seconds).map_err(|_| OrderError::Field {
+    pub fn to_pending_transfer(&self, seconds: u64) -> Result<Transfer, CommandError> {
+        let timeout = u32::try_from(seconds).map_err(|_| CommandError::Field {
             field: "timeout".to_owned(),
             reason: format!("exceeds the maximum of {}", u32::MAX),
         })?;
-        Ok(Transfer { flags: TransferFlags::PENDING, timeout: TimeoutSeconds::new(timeout), ..self.pay() })
+        Ok(Transfer {
+            flags: TransferFlags::PENDING,
+            timeout: TimeoutSeconds::new(timeout),
+            ..self.to_transfer()
+        })
     }
 }
 
 /// Builds the transfer that resolves a reservation, and returns it with its id.
 fn resolving_transfer(reservation: u128, label: &str, flags: TransferFlags, minor: u128) -> (u128, Transfer) {
-    let id = FileIds::derived(reservation, label);
+    let id = FileIds::derive_id(reservation, label);
     let (pending_id, amount) = (TransferId::new(reservation), Amount::new(minor));
     (id, Transfer { id: TransferId::new(id), pending_id, amount, flags, ..Transfer::default() })
 }
 
 /// Builds the transfer, with its id, that posts `minor` units of a reservation and releases the rest.
-pub fn post(reservation: u128, minor: u128) -> (u128, Transfer) {
+pub fn build_post_transfer(reservation: u128, minor: u128) -> (u128, Transfer) {
     resolving_transfer(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
 }
 
-/// Returns the payment that [`post`] made from a reservation, if any.
+/// Returns the payment that [`build_post_transfer`] made from a reservation, if any.
 ///
 /// # Errors
 /// Same as [`Connection::read`].
-pub fn posted(books: &dyn Connection, reservation: u128) -> Result<Option<Transfer>, ConnectionError> {
-    books.transfer(TransferId::new(FileIds::derived(reservation, "post")))
+pub fn find_posted_payment(
+    books: &dyn Connection,
+    reservation: u128,
+) -> Result<Option<Transfer>, ConnectionError> {
+    books.transfer(TransferId::new(FileIds::derive_id(reservation, "post")))
 }
 
 /// Builds the transfer, with its id, that voids a reservation.
-pub fn release(reservation: u128) -> (u128, Transfer) {
+pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
     resolving_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
 
@@ -98,11 +105,11 @@ pub fn release(reservation: u128) -> (u128, Transfer) {
 /// transfer and its outcome.
 ///
 /// # Errors
-/// Same as [`pay`].
+/// Same as [`post_transfers`].
 pub fn reverse_operation_of(
     books: &dyn Connection,
     payment: &Transfer,
-) -> Result<(u128, CommandOutcome), OrderError> {
+) -> Result<(u128, CommandOutcome), CommandError> {
     if fen_book::voucher::is_voucher(payment) {
         if reversed_payment_id(payment).is_some() {
             return Err(
@@ -132,17 +139,17 @@ fn try_reverse(
     books: &dyn Connection,
     payment: &Transfer,
     rejected_attempts: u64,
-) -> Result<(u128, CommandOutcome), OrderError> {
+) -> Result<(u128, CommandOutcome), CommandError> {
     if let Some(reason) = irreversible_reason(payment) {
         return Err(ConnectionError::invalid(reason).into());
     }
     if let Some(legs) =
         exchange::reversal_chain(books, payment, rejected_attempts).map_err(to_connection_error)?
     {
-        return Ok((legs.first().map_or(0, |leg| leg.id.get()), pay(books, &legs)?));
+        return Ok((legs.first().map_or(0, |leg| leg.id.get()), post_transfers(books, &legs)?));
     }
     let id = further_reversal_id(payment.id, rejected_attempts);
-    if let Some((receivable_id, amount)) = sold_share(books, payment)? {
+    if let Some((receivable_id, amount)) = purchased_receivable_share(books, payment)? {
         let (from, to) = (payment.debit_account_id, payment.credit_account_id);
         let passing = Passing { id: id.get(), from, to, amount, with_recourse: false, is_elsewhere: false };
         let act = ReceivableAction::Sell { passing, price: payment.amount };
@@ -152,7 +159,8 @@ fn try_reverse(
         return Ok((id.get(), execute_agreement_command(books, order)?));
     }
     // The reversal of a backdated entry is not itself backdated: it takes effect on its booking date.
-    let code = if payment.code.get() == LATE_ENTRY_CODE { Code::new(DEFAULT_CODE) } else { payment.code };
+    let code =
+        if payment.code.get() == LATE_ENTRY_CODE { Code::new(DEFAULT_PAYMENT_CODE) } else { payment.code };
     let reversal = Transfer {
         id,
         debit_account_id: payment.credit_account_id,
@@ -164,7 +172,7 @@ fn try_reverse(
         code,
         ..Transfer::default()
     };
-    Ok((id.get(), pay(books, &[reversal])?))
+    Ok((id.get(), post_transfers(books, &[reversal])?))
 }
 
 /// Returns the reason why a transfer cannot be reversed: it moved no money, or the ledger generated it. A
@@ -205,7 +213,10 @@ fn to_connection_error(error: AccountingError) -> ConnectionError {
 
 /// Returns the receivable and the amount that a payment bought, if it was a sale. A reversal of a sale refers
 /// to that sale's payment instead of the receivable.
-fn sold_share(books: &dyn Connection, payment: &Transfer) -> Result<Option<(u128, Amount)>, ConnectionError> {
+fn purchased_receivable_share(
+    books: &dyn Connection,
+    payment: &Transfer,
+) -> Result<Option<(u128, Amount)>, ConnectionError> {
     if payment.code.get() != SALE_CODE || payment.user_data_128 == 0 {
         return Ok(None);
     }
@@ -222,8 +233,8 @@ fn sold_share(books: &dyn Connection, payment: &Transfer) -> Result<Option<(u128
 }
 
 /// Builds the reversal of a loan event, effective on the event's own date. Returns it with its id.
-pub fn reverse_event(event: u128) -> (u128, LoanOrder) {
-    let id = reversal(event);
+pub fn build_loan_event_reversal(event: u128) -> (u128, LoanOrder) {
+    let id = derive_reversal_id(event);
     let act = LoanAction::Reverse { event_id: event };
     (id, LoanOrder { id, loan_id: 0, effective_on: BusinessDate::default(), act })
 }
@@ -234,7 +245,7 @@ mod tests {
     use fen_accounting::late;
     use fen_book::deposit::{CHARGES_CODE, SWEEP_CODE};
     use fen_book::loan::codes::DAY_END_CODE;
-    use fen_book::purpose::REMAINDER_CODE;
+    use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
     use fen_ledger::{Ledger, Timestamp};
     use fen_terms::Day;
     use serde_json::{Value, json};
@@ -242,7 +253,7 @@ mod tests {
     #[test]
     fn system_generated_transfers_are_irreversible() {
         let deposit_codes = [INTEREST_CODE, TAX_CODE, PENALTY_CODE, ACCRUED_CODE, CHARGES_CODE, SWEEP_CODE];
-        let others = [REMAINDER_CODE, DUE_CODE, RECOURSE_CODE, DISCOUNT_CODE, DAY_END_CODE];
+        let others = [RULE_REMAINDER_TRANSFER_CODE, DUE_CODE, RECOURSE_CODE, DISCOUNT_CODE, DAY_END_CODE];
         for code in deposit_codes.into_iter().chain(others) {
             let payment = Transfer { id: TransferId::new(7), code: Code::new(code), ..Transfer::default() };
             let generated = Transfer { id: TransferId::new(u128::MAX << 64 | 7), ..payment };
@@ -274,7 +285,7 @@ mod tests {
         let accounts = (AccountId::new(1), AccountId::new(2));
         let entry =
             late::entry(TransferId::new(9), accounts, (50_000, 156), Day::parse("2027-01-15").unwrap());
-        assert_eq!(pay(books, &[entry]).unwrap().status, "created");
+        assert_eq!(post_transfers(books, &[entry]).unwrap().status, "created");
         // The entry's effective date is now in a closed period too.
         run(json!({"op": "close_period", "through": "2027-01-31"}));
         for status in ["created", "exists"] {

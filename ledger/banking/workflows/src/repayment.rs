@@ -3,8 +3,8 @@
 //! **Invariant.** A retry with the same id is idempotent, even if the first attempt settled the loan and
 //! nothing is owed any more.
 
-use crate::input::payer;
-use crate::order::{CommandOutcome, OrderError, loan_event};
+use crate::input::payer_account_id;
+use crate::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_book::Amount;
 use fen_book::loan::order::{DUE, LoanAction};
 use fen_connection::Connection;
@@ -41,11 +41,11 @@ impl Repayment {
     /// loan, with no interest for future days.
     ///
     /// # Errors
-    /// Same as [`loan_event`].
-    pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<CommandOutcome, OrderError> {
+    /// Same as [`submit_loan_event`].
+    pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<CommandOutcome, CommandError> {
         let payoff = u128::try_from(payoff).unwrap_or(0);
-        let account_id = payer(self.from);
-        let send = |action| loan_event(books, self.id, self.loan, self.on, action);
+        let account_id = payer_account_id(self.from);
+        let send = |action| submit_loan_event(books, self.id, self.loan, self.on, action);
         let repay = |amount| LoanAction::Repay { account_id, amount, in_advance: None };
         let (settles, minor) = match self.sum {
             RepaymentAmount::Due => return send(repay(DUE)),
@@ -65,7 +65,7 @@ impl Repayment {
     }
 
     /// Returns the amount of this repayment if it has already been executed.
-    fn previously_repaid(&self, books: &dyn Connection) -> Result<Option<u128>, OrderError> {
+    fn previously_repaid(&self, books: &dyn Connection) -> Result<Option<u128>, CommandError> {
         Ok(books.moved(self.loan, vec![self.id])?.amounts.first().copied().flatten())
     }
 }

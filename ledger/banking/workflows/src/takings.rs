@@ -19,7 +19,10 @@ fn empty_if_unsupported(
 ///
 /// # Errors
 /// Returns an error if the ledger is unavailable.
-pub fn find(connection: &dyn Connection, loan: u128) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
+pub fn find_takings_loan(
+    connection: &dyn Connection,
+    loan: u128,
+) -> Result<Option<TakingsLoanResponse>, ConnectionError> {
     Ok(empty_if_unsupported(connection.run_report(report_query::TakingsLoans(vec![loan])))?.pop())
 }
 
@@ -27,7 +30,7 @@ pub fn find(connection: &dyn Connection, loan: u128) -> Result<Option<TakingsLoa
 ///
 /// # Errors
 /// Returns an error if the ledger is unavailable.
-pub fn of_accounts(
+pub fn takings_loans_of_accounts(
     connection: &dyn Connection,
     accounts: &[AccountId],
 ) -> Result<Vec<TakingsLoanResponse>, ConnectionError> {

@@ -3,8 +3,8 @@
 //! The narrative is stored before the voucher is submitted, so that it exists when an approver executes the
 //! proposal. A stored narrative is shown only if it matches the checksum in the ledger.
 
-use crate::input::invalid;
-use crate::order::{CommandOutcome, OrderError};
+use crate::input::field_error;
+use crate::order::{CommandError, CommandOutcome};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, leg_ids, lines_of, reversal};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, further_reversal_id};
@@ -48,12 +48,12 @@ fn outcome_at(transfer: &Transfer, status: &str) -> CommandOutcome {
 }
 
 /// Submits a chain. Returns the index and the outcome of the transfer that decided it.
-fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandOutcome), OrderError> {
+fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandOutcome), CommandError> {
     let outcomes = books.create_transfers(chain)?;
     let mut outcomes = outcomes.iter().enumerate();
     let decisive = outcomes.find(|(_, outcome)| outcome.status != CreateTransferStatus::LinkedEventFailed);
     let decisive = decisive.map(|(index, outcome)| (index, CommandOutcome::from(outcome)));
-    decisive.ok_or_else(|| OrderError::InvalidResponse("no transfer of the chain has a result".to_owned()))
+    decisive.ok_or_else(|| CommandError::InvalidResponse("no transfer of the chain has a result".to_owned()))
 }
 
 /// Posts a voucher atomically. The customer file stores its narrative, so without that file every new voucher is rejected.
@@ -64,21 +64,21 @@ pub fn post(
     books: &dyn Connection,
     file: Option<&dyn CustomerFile>,
     voucher: &Voucher,
-) -> Result<CommandOutcome, OrderError> {
+) -> Result<CommandOutcome, CommandError> {
     // The checksum covers the narrative in the form in which the customer file stores it.
     let stored = CustomerDetails::default().with(DetailField::Notes, &voucher.narrative);
     let voucher = Voucher { narrative: stored.get(DetailField::Notes).to_owned(), ..voucher.clone() };
     let legs = voucher.legs().map_err(|error| {
         let (field, reason) = error.field_and_reason();
-        invalid(&field, reason)
+        field_error(&field, reason)
     })?;
     if let Some(existing) = books.transfer(TransferId::new(voucher.id))? {
         let is_same = is_voucher(&existing)
             && (existing.user_data_64, existing.ledger.get()) == (voucher.checksum(), voucher.ledger);
         return Ok(outcome_at(&existing, if is_same { "exists" } else { "exists_with_different_voucher" }));
     }
-    let file = file.ok_or_else(|| invalid("narrative", "cannot be stored: there is no customer file"))?;
-    let payer = legs.first().map_or(0, |leg| crate::customer::of(leg.debit_account_id.get()));
+    let file = file.ok_or_else(|| field_error("narrative", "cannot be stored: there is no customer file"))?;
+    let payer = legs.first().map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
     file.execute(CustomerRequest::Explain { payment: text_key(voucher.id), payer, text: voucher.narrative })?;
     Ok(submit(books, &legs)?.1)
 }
@@ -106,10 +106,10 @@ fn reversal_of(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, Con
 /// # Errors
 /// Returns an error if the voucher does not exist, or if the reversal awaits approval or has no outcome. A
 /// retry is idempotent.
-pub fn reverse(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome), OrderError> {
+pub fn reverse(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome), CommandError> {
     let legs = legs_of(books, id)?;
     if legs.is_empty() {
-        return Err(invalid("id", format!("there is no voucher {id}")).into());
+        return Err(field_error("id", format!("there is no voucher {id}")).into());
     }
     if let Some(existing) = reversal_of(books, id)? {
         return Ok((existing.id.get(), outcome_at(&existing, "exists")));
@@ -157,7 +157,7 @@ pub fn list(
     file: Option<&dyn CustomerFile>,
     first: Day,
     last: Day,
-) -> Result<Vec<PostedVoucher>, OrderError> {
+) -> Result<Vec<PostedVoucher>, CommandError> {
     let ids = if first <= last { booked_voucher_ids(books, first, last)? } else { Vec::new() };
     if ids.is_empty() {
         return Ok(Vec::new());

@@ -122,7 +122,7 @@ impl Accounts {
     }
 
     /// Packs the accounts whose flag, by slot, is set.
-    pub(crate) fn pack(&mut self, is_cold: &[bool]) {
+    pub(crate) fn pack_cold_accounts(&mut self, is_cold: &[bool]) {
         self.table.pack(&|slot, _| is_cold[slot]);
         self.packed_index.take_from(&mut self.index, &|slot| is_cold[slot_to_index(AccountSlot::new(slot))]);
     }
@@ -141,7 +141,7 @@ impl Accounts {
 
     /// Returns the most likely slot for an id, for prefetching.
     #[inline]
-    pub(crate) fn candidate(&self, hash: u32) -> Option<AccountSlot> {
+    pub(crate) fn likely_slot_for_hash(&self, hash: u32) -> Option<AccountSlot> {
         self.index.candidate(hash).map(AccountSlot::new)
     }
 

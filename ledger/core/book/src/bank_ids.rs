@@ -9,7 +9,7 @@
 use crate::quantity::{TIMESTAMP_MAX, Timestamp, TransferId};
 
 /// 64 one bits: the upper half of the bank's reserved ids, and the mask for the lower half of an id.
-pub(crate) const ONES: u128 = 0xffff_ffff_ffff_ffff;
+pub(crate) const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
 
 /// The originator of a transfer or loan event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -29,12 +29,12 @@ impl Originator {
 }
 
 /// Returns the id of a transfer that the bank itself creates.
-pub(crate) fn bank_id(timestamp: Timestamp) -> TransferId {
-    TransferId::new(ONES << 64 | u128::from(timestamp.get()))
+pub(crate) fn bank_generated_transfer_id(timestamp: Timestamp) -> TransferId {
+    TransferId::new(LOW_64_BITS_MASK << 64 | u128::from(timestamp.get()))
 }
 
 pub(crate) fn is_bank_id(id: u128) -> bool {
-    id >> 64 == ONES && id & ONES <= u128::from(TIMESTAMP_MAX.get())
+    id >> 64 == LOW_64_BITS_MASK && id & LOW_64_BITS_MASK <= u128::from(TIMESTAMP_MAX.get())
 }
 
 /// The highest client id and the highest bank id in a set. Ids that increase over time are recognised as new
@@ -46,13 +46,13 @@ impl HighestIds {
     /// Returns whether `id` is greater than every recorded id of its kind.
     #[inline]
     pub(crate) fn are_all_below(self, id: u128) -> bool {
-        id > self.0[usize::from(id >> 64 == ONES)]
+        id > self.0[usize::from(id >> 64 == LOW_64_BITS_MASK)]
     }
 
     /// Records an id in the set.
     #[inline]
     pub(crate) fn record(&mut self, id: u128) {
-        let highest = &mut self.0[usize::from(id >> 64 == ONES)];
+        let highest = &mut self.0[usize::from(id >> 64 == LOW_64_BITS_MASK)];
         *highest = id.max(*highest);
     }
 
@@ -71,7 +71,7 @@ mod tests {
     #[test]
     fn id_above_the_highest_of_its_kind_is_new() {
         let mut highest = HighestIds::default();
-        for id in [7, bank_id(Timestamp::new(5)).get()] {
+        for id in [7, bank_generated_transfer_id(Timestamp::new(5)).get()] {
             assert!(highest.are_all_below(id));
             highest.record(id);
             assert!(
@@ -84,10 +84,23 @@ mod tests {
     #[test]
     fn only_timestamp_ids_are_reserved() {
         for timestamp in [0, 1, TIMESTAMP_MAX.get()] {
-            assert!(Originator::Client.may_not_use_id(bank_id(Timestamp::new(timestamp)).get()));
-            assert!(!Originator::Bank.may_not_use_id(bank_id(Timestamp::new(timestamp)).get()));
+            assert!(
+                Originator::Client
+                    .may_not_use_id(bank_generated_transfer_id(Timestamp::new(timestamp)).get())
+            );
+            assert!(
+                !Originator::Bank.may_not_use_id(bank_generated_transfer_id(Timestamp::new(timestamp)).get())
+            );
         }
-        for unreserved in [0, 1, u128::MAX, u128::MAX - 1, ONES, ONES << 63, ONES << 64 | 1 << 63] {
+        for unreserved in [
+            0,
+            1,
+            u128::MAX,
+            u128::MAX - 1,
+            LOW_64_BITS_MASK,
+            LOW_64_BITS_MASK << 63,
+            LOW_64_BITS_MASK << 64 | 1 << 63,
+        ] {
             assert!(!Originator::Client.may_not_use_id(unreserved), "{unreserved:x}");
         }
     }

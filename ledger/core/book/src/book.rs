@@ -10,21 +10,21 @@
 use crate::account::Balances;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
-use crate::callers::Callers;
-use crate::collections::Collections;
+use crate::callers::CallerTrackingState;
+use crate::collections::CollectionCaseRegister;
 use crate::day_end_item::DayEndTask;
 use crate::decision::register::Decisions;
 use crate::deposit::register::Deposits;
-use crate::loan::control::Leg;
+use crate::loan::control::TransferLeg;
 use crate::loan::loans::Loans;
-use crate::microfinance::Microfinance;
+use crate::microfinance::MicrofinanceRegister;
 use crate::payment_files::Batches;
 use crate::pendings::Pendings;
 use crate::purpose::register::Purposes;
 use crate::purpose::{PaymentStep, RemotePayee};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::receivables::register::Receivables;
-use crate::retirement::Retirement;
+use crate::retirement::RecordRetirementState;
 use crate::tail::Tail;
 use crate::transfer::Transfer;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ pub struct Book {
     /// Credit decisions.
     pub(crate) decisions: Decisions,
     /// Collection cases and the portfolio at each month-end.
-    pub(crate) collections: Collections,
+    pub(crate) collections: CollectionCaseRegister,
     /// The payees on other shards of the current command's transfers.
     pub(crate) remote_payees: BTreeMap<TransferId, RemotePayee>,
     /// The current command's transfers that pay an amount due on a claim on another shard.
@@ -59,17 +59,17 @@ pub struct Book {
     /// Claims against accounts, and their holders.
     pub(crate) receivables: Receivables,
     /// Takings loans, and the security of all loans.
-    pub(crate) microfinance: Microfinance,
+    pub(crate) microfinance: MicrofinanceRegister,
     /// Payment files.
     pub(crate) batches: Batches,
     /// The callers of commands.
-    pub(crate) callers: Callers,
+    pub(crate) callers: CallerTrackingState,
     /// The checkpoint that holds the retired records.
-    pub(crate) retirement: Retirement,
+    pub(crate) retirement: RecordRetirementState,
     /// The timestamp of the last applied event.
     pub(crate) clock: Timestamp,
     /// A buffer for the transfers of a loan event, reused between events.
-    pub(crate) leg_buffer: Vec<Leg>,
+    pub(crate) leg_buffer: Vec<TransferLeg>,
     /// Pending transfers that ended during the current command.
     pub(crate) ended_pendings: BTreeMap<TransferId, Transfer>,
     /// The item that a day-end is processing.
@@ -93,7 +93,7 @@ impl Book {
             deposits: Deposits::default(),
             purposes: Purposes::default(),
             decisions: Decisions::default(),
-            collections: Collections::default(),
+            collections: CollectionCaseRegister::default(),
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),
@@ -101,10 +101,10 @@ impl Book {
             has_client_posts: false,
             posts_to_closed_payees: BTreeSet::new(),
             receivables: Receivables::default(),
-            microfinance: Microfinance::default(),
+            microfinance: MicrofinanceRegister::default(),
             batches: Batches::default(),
-            callers: Callers::default(),
-            retirement: Retirement::default(),
+            callers: CallerTrackingState::default(),
+            retirement: RecordRetirementState::default(),
             clock: Timestamp::ZERO,
             leg_buffer: Vec::new(),
             ended_pendings: BTreeMap::new(),

@@ -28,13 +28,13 @@ pub struct RecordedCallers {
 
 /// Caller tracking state. See the module documentation.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Callers {
+pub(crate) struct CallerTrackingState {
     /// The caller of the next commands.
     pub(crate) current: String,
     pub(crate) recorded: RecordedCallers,
 }
 
-impl Callers {
+impl CallerTrackingState {
     /// Encodes the state for a checkpoint, where it follows the behaviour version.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let since = self.recorded.since.map_or(0, |since| since.get().saturating_add(1));
@@ -109,8 +109,8 @@ mod tests {
             name: "person/clerk-1".to_owned(),
             told_at: RecordNumber::new(9),
         };
-        let callers = Callers { current: "person/clerk-2".to_owned(), recorded };
-        let restored = Callers::read(&callers.encode()).unwrap();
+        let callers = CallerTrackingState { current: "person/clerk-2".to_owned(), recorded };
+        let restored = CallerTrackingState::read(&callers.encode()).unwrap();
         assert_eq!((restored.current, restored.recorded), (callers.current, callers.recorded));
     }
 }

@@ -32,7 +32,7 @@
 //! on. Any rejection of a leg permanently burns its id, and the burned id's record stores the status. A
 //! reservation against clearing can be posted even if its other account has since been closed.
 
-use crate::bank_ids::ONES;
+use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
@@ -48,7 +48,7 @@ const CLEARING_ID_MARKER: u64 = 0xff;
 const STEP_ID_HASH_MASK: u128 = (1 << 80) - 1;
 
 /// An id that no transfer can ever have: the bank's ids contain a timestamp, which is never zero.
-pub const NO_TRANSFER: TransferId = TransferId::new(ONES << 64);
+pub const NO_TRANSFER: TransferId = TransferId::new(LOW_64_BITS_MASK << 64);
 
 /// Returns the clearing account for money in transit from `source` to `target`, or `None` if the shard pair
 /// or ledger is invalid.
@@ -59,13 +59,13 @@ pub fn clearing_account(source: u32, target: u32, ledger: LedgerCode) -> Option<
     }
     let lower =
         u64::from(ledger.get()) << 32 | u64::from(source) << 20 | u64::from(target) << 8 | CLEARING_ID_MARKER;
-    Some(AccountId::new(ONES << 64 | u128::from(lower)))
+    Some(AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(lower)))
 }
 
 /// Returns whether an account is a clearing account.
 pub fn is_clearing(account: AccountId) -> bool {
     let id = account.get();
-    if id >> 64 != ONES || id & u128::from(CLEARING_ID_MARKER) != u128::from(CLEARING_ID_MARKER) {
+    if id >> 64 != LOW_64_BITS_MASK || id & u128::from(CLEARING_ID_MARKER) != u128::from(CLEARING_ID_MARKER) {
         return false;
     }
     let part = |shift: u32| u32::try_from(id >> shift & 0xfff).unwrap_or(0);
@@ -184,7 +184,7 @@ mod tests {
     fn clearing_account_ids_are_distinct() {
         let ledger = LedgerCode::new(156);
         let account = clearing_account(1, 2, ledger).unwrap();
-        assert_eq!(account.get(), ONES << 64 | 0x0000_009c_0010_02ff);
+        assert_eq!(account.get(), LOW_64_BITS_MASK << 64 | 0x0000_009c_0010_02ff);
         assert!(is_clearing(account));
         assert_ne!(clearing_account(2, 1, ledger), Some(account));
         for invalid in [(1, 1, 156), (0, 1, 156), (1, 0x1000, 156), (1, 2, 0)] {
@@ -195,7 +195,16 @@ mod tests {
                 assert!(!is_clearing(control_account(product, *role)));
             }
         }
-        for other in [0, 1, 0xff, ONES, ONES << 64, ONES << 64 | 0xff, u128::MAX, account.get() >> 1] {
+        for other in [
+            0,
+            1,
+            0xff,
+            LOW_64_BITS_MASK,
+            LOW_64_BITS_MASK << 64,
+            LOW_64_BITS_MASK << 64 | 0xff,
+            u128::MAX,
+            account.get() >> 1,
+        ] {
             assert!(!is_clearing(AccountId::new(other)), "{other:x}");
         }
     }

@@ -10,23 +10,23 @@ use std::collections::BTreeMap;
 
 /// Writes fields sequentially.
 #[derive(Default)]
-pub(crate) struct Writer {
+pub(crate) struct FieldWriter {
     pub(crate) bytes: Vec<u8>,
 }
 
 /// Reads fields sequentially. Methods return `None` on truncated or invalid input.
-pub(crate) struct Reader<'a> {
+pub(crate) struct FieldReader<'a> {
     rest: &'a [u8],
 }
 
 macro_rules! integers {
     ($($name:ident),*) => {
-        impl Writer {
+        impl FieldWriter {
             $(pub(crate) fn $name(&mut self, value: $name) {
                 self.bytes.extend_from_slice(&value.to_le_bytes());
             })*
         }
-        impl Reader<'_> {
+        impl FieldReader<'_> {
             $(pub(crate) fn $name(&mut self) -> Option<$name> {
                 let (bytes, rest) = self.rest.split_first_chunk()?;
                 self.rest = rest;
@@ -41,12 +41,12 @@ integers!(u8, u16, u32, u64, u128, i32);
 /// Generates methods for enums that are stored as a number.
 macro_rules! choices {
     ($($name:ident: $choice:ty;)*) => {
-        impl Writer {
+        impl FieldWriter {
             $(pub(crate) fn $name(&mut self, value: $choice) {
                 self.u8(value.number());
             })*
         }
-        impl Reader<'_> {
+        impl FieldReader<'_> {
             $(pub(crate) fn $name(&mut self) -> Option<$choice> {
                 <$choice>::from_number(self.u8()?)
             })*
@@ -56,7 +56,7 @@ macro_rules! choices {
 
 pub(crate) use choices;
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn flag(&mut self, value: bool) {
         self.u8(u8::from(value));
     }
@@ -101,7 +101,7 @@ impl Writer {
     }
 }
 
-impl<'a> Reader<'a> {
+impl<'a> FieldReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         Self { rest: bytes }
     }

@@ -9,11 +9,11 @@
 #[allow(unsafe_code, reason = "the standard library has no stable, safe prefetch hint")]
 pub(crate) fn prefetch<T: Copy>(value: &T) {
     use core::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
-    const LINE_BYTES: usize = 64;
+    const CACHE_LINE_BYTES: usize = 64;
     let start = core::ptr::from_ref(value).cast::<i8>();
     // SAFETY: the instruction needs SSE, which every x86-64 CPU has. It cannot fault and changes no memory.
     let prefetch_at = |offset| unsafe { _mm_prefetch::<_MM_HINT_T0>(start.wrapping_add(offset)) };
-    (0..size_of::<T>()).step_by(LINE_BYTES).for_each(prefetch_at);
+    (0..size_of::<T>()).step_by(CACHE_LINE_BYTES).for_each(prefetch_at);
     // Such a value may end in one more line. The tables of other sizes are aligned so that theirs do not.
     if size_of::<T>() > align_of::<T>() && !size_of::<T>().is_power_of_two() {
         prefetch_at(size_of::<T>().saturating_sub(1));

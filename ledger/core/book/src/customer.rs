@@ -11,7 +11,7 @@
 
 use crate::account::Account;
 use crate::accounts::Accounts;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::home::{Home, home};
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
@@ -65,9 +65,9 @@ pub struct Customer {
     pub record: CustomerRecord,
     pub(crate) accounts: BTreeSet<AccountSlot>,
     /// Payments to others in the currency of the limits.
-    pub(crate) paid: Spending,
+    pub(crate) paid: DayAndYearSpending,
     /// Payments in other currencies, in case the currency of the limits changes later.
-    pub(crate) paid_in_other_currencies: BTreeMap<LedgerCode, Spending>,
+    pub(crate) paid_in_other_currencies: BTreeMap<LedgerCode, DayAndYearSpending>,
     /// The timestamp of the last transfer before each account was added to the record. Reservations made up
     /// to then do not count.
     pub(crate) since: BTreeMap<AccountSlot, Timestamp>,
@@ -75,7 +75,7 @@ pub struct Customer {
 
 /// The amounts paid on a day and in the year to that date.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Spending {
+pub(crate) struct DayAndYearSpending {
     day_total: u128,
     year_total: u128,
     day: Option<Day>,
@@ -86,7 +86,7 @@ impl Customer {
         Self {
             record: record.clone(),
             accounts: BTreeSet::new(),
-            paid: Spending::default(),
+            paid: DayAndYearSpending::default(),
             paid_in_other_currencies: BTreeMap::new(),
             since: BTreeMap::new(),
         }
@@ -94,7 +94,7 @@ impl Customer {
 
     /// Returns the amounts paid to others on a day and in the year to date, in the currency of the limits.
     pub fn spent_on(&self, today: Day) -> (u128, u128) {
-        self.paid.on(today)
+        self.paid.day_and_year_totals(today)
     }
 
     /// Replaces the record. Earlier payments in the currency of the new limits still count.
@@ -102,7 +102,7 @@ impl Customer {
         if record.ledger != self.record.ledger {
             let paid = self.paid_in_other_currencies.remove(&record.ledger).unwrap_or_default();
             let before = core::mem::replace(&mut self.paid, paid);
-            if before != Spending::default() {
+            if before != DayAndYearSpending::default() {
                 self.paid_in_other_currencies.insert(self.record.ledger, before);
             }
         }
@@ -141,7 +141,7 @@ impl Customer {
         let owned = self.accounts.iter().map(|slot| account_at(*slot)).filter(|owned| owned.ledger == ledger);
         let overdrawn = owned.map(|owned| available_balance(&owned).min(0)).fold(0, i128::saturating_sub);
         let lent = loan_debt_of(account, ledger, (accounts, loans));
-        overdrawn.saturating_add(lent).saturating_add(increase) <= signed(limit)
+        overdrawn.saturating_add(lent).saturating_add(increase) <= saturating_signed_amount(limit)
     }
 }
 
@@ -159,9 +159,9 @@ pub(crate) fn loan_debt_of(
     lent.map(Money::get).fold(0, i128::saturating_add)
 }
 
-impl Spending {
+impl DayAndYearSpending {
     /// Returns the amounts spent on this day and in its calendar year.
-    fn on(&self, today: Day) -> (u128, u128) {
+    fn day_and_year_totals(&self, today: Day) -> (u128, u128) {
         let is_day = self.day == Some(today);
         let is_year = self.day.is_some_and(|day| day.ymd().0 == today.ymd().0);
         (if is_day { self.day_total } else { 0 }, if is_year { self.year_total } else { 0 })
@@ -169,7 +169,7 @@ impl Spending {
 
     /// Counts a payment, or the release of an amount that was reserved on a given day.
     fn record_spending(&mut self, today: Day, (increase, decrease): (u128, u128), reserved_on: Option<Day>) {
-        let (mut day_total, mut year_total) = self.on(today);
+        let (mut day_total, mut year_total) = self.day_and_year_totals(today);
         let (is_same_day, is_same_year) =
             (reserved_on == Some(today), reserved_on.is_some_and(|day| day.ymd().0 == today.ymd().0));
         day_total = day_total.saturating_add(increase).saturating_sub(if is_same_day { decrease } else { 0 });
@@ -187,14 +187,15 @@ pub struct Customers {
     restricted: BTreeSet<u128>,
 }
 
-pub(crate) fn signed(amount: Amount) -> i128 {
+pub(crate) fn saturating_signed_amount(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
 /// Returns an account's balance less pending debits. A negative value is owed by the customer.
 pub(crate) fn available_balance(account: &Account) -> i128 {
-    let debits = signed(account.debits_posted).saturating_add(signed(account.debits_pending));
-    signed(account.credits_posted).saturating_sub(debits)
+    let debits = saturating_signed_amount(account.debits_posted)
+        .saturating_add(saturating_signed_amount(account.debits_pending));
+    saturating_signed_amount(account.credits_posted).saturating_sub(debits)
 }
 
 impl Customers {
@@ -278,7 +279,7 @@ impl Customers {
         entry.may_increase_debt((accounts, loans), &|slot| *accounts.get(slot), (account, ledger, increase))
     }
 
-    pub(crate) fn write(&self, writer: &mut Writer) {
+    pub(crate) fn write(&self, writer: &mut FieldWriter) {
         writer.u32(u32::try_from(self.by_number.len()).unwrap_or(u32::MAX));
         for (number, entry) in &self.by_number {
             writer.u128(*number);
@@ -297,7 +298,7 @@ impl Customers {
     }
 
     /// Writes the customer fields added by later releases, after all the original fields.
-    pub(crate) fn write_extensions(&self, writer: &mut Writer) {
+    pub(crate) fn write_extensions(&self, writer: &mut FieldWriter) {
         for entry in self.by_number.values() {
             writer.map(&entry.paid_in_other_currencies, |writer, (ledger, paid)| {
                 writer.u32(ledger.get());
@@ -310,7 +311,7 @@ impl Customers {
         }
     }
 
-    pub(crate) fn read_extensions(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+    pub(crate) fn read_extensions(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         for entry in self.by_number.values_mut() {
             entry.paid_in_other_currencies =
                 reader.map(|reader| Some((LedgerCode::new(reader.u32()?), reader.spending()?)))?;
@@ -320,7 +321,7 @@ impl Customers {
         Some(())
     }
 
-    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let mut by_number = BTreeMap::new();
         for _ in 0..reader.u32()? {
             let (number, record, count) = (reader.u128()?, reader.customer_record()?, reader.u32()?);
@@ -335,8 +336,8 @@ impl Customers {
     }
 }
 
-impl Writer {
-    fn spending(&mut self, paid: Spending) {
+impl FieldWriter {
+    fn spending(&mut self, paid: DayAndYearSpending) {
         self.u128(paid.day_total);
         self.u128(paid.year_total);
         self.optional(paid.day, Self::day);
@@ -354,9 +355,13 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
-    fn spending(&mut self) -> Option<Spending> {
-        Some(Spending { day_total: self.u128()?, year_total: self.u128()?, day: self.optional(Self::day)? })
+impl FieldReader<'_> {
+    fn spending(&mut self) -> Option<DayAndYearSpending> {
+        Some(DayAndYearSpending {
+            day_total: self.u128()?,
+            year_total: self.u128()?,
+            day: self.optional(Self::day)?,
+        })
     }
 
     pub(crate) fn customer_record(&mut self) -> Option<CustomerRecord> {

@@ -45,13 +45,13 @@ impl Slots {
     /// The empty set.
     pub const NONE: Self = Self([0; 64]);
 
-    fn bit(slot: u16) -> (usize, u64) {
+    fn word_index_and_mask(slot: u16) -> (usize, u64) {
         (usize::from(slot / 64), 1 << (slot % 64))
     }
 
     /// Adds a slot. Out-of-range numbers are ignored.
     pub fn add(&mut self, slot: u16) {
-        let (word, bit) = Self::bit(slot);
+        let (word, bit) = Self::word_index_and_mask(slot);
         if let Some(word) = self.0.get_mut(word) {
             *word |= bit;
         }
@@ -59,7 +59,7 @@ impl Slots {
 
     /// Returns whether the set contains a slot.
     pub fn has(&self, slot: Slot) -> bool {
-        let (word, bit) = Self::bit(slot.0);
+        let (word, bit) = Self::word_index_and_mask(slot.0);
         self.0.get(word).is_some_and(|word| word & bit != 0)
     }
 

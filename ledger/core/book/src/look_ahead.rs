@@ -1,7 +1,7 @@
 //! Cache prefetching: requests the memory that later transfers of a batch need while earlier ones are applied.
 //!
 //! Ids are uniformly distributed, so almost every access to an index or an account is a cache miss. A transfer's
-//! index entries are requested [`INDEX_DISTANCE`] events ahead. When they have arrived, [`RECORD_DISTANCE`] events
+//! index entries are requested [`INDEX_PREFETCH_DISTANCE`] events ahead. When they have arrived, [`RECORD_PREFETCH_DISTANCE`] events
 //! ahead, they are read to request the accounts. Nothing is decided here: planning repeats every lookup and finds
 //! the data in cache.
 
@@ -11,8 +11,8 @@ use crate::transfer::{Transfer, TransferFlags};
 
 /// The number of transfers that one call covers. More requests at once would overflow the CPU's queue of misses.
 const TRANSFERS_PER_CALL: usize = 2;
-const INDEX_DISTANCE: usize = 16;
-const RECORD_DISTANCE: usize = 8;
+const INDEX_PREFETCH_DISTANCE: usize = 16;
+const RECORD_PREFETCH_DISTANCE: usize = 8;
 
 impl Book {
     /// Prefetches for the transfers after the one at `next`, which is about to be planned. Returns the number of
@@ -24,10 +24,10 @@ impl Book {
             let end = start.saturating_add(TRANSFERS_PER_CALL).min(transfers.len());
             transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
         };
-        for transfer in ahead(INDEX_DISTANCE) {
+        for transfer in ahead(INDEX_PREFETCH_DISTANCE) {
             self.prefetch_index_entries(transfer);
         }
-        for transfer in ahead(RECORD_DISTANCE) {
+        for transfer in ahead(RECORD_PREFETCH_DISTANCE) {
             self.prefetch_records(transfer);
         }
         TRANSFERS_PER_CALL
@@ -46,7 +46,7 @@ impl Book {
     #[inline]
     fn prefetch_records(&self, transfer: &Transfer) {
         for account in [transfer.debit_account_id, transfer.credit_account_id] {
-            let Some(slot) = self.accounts.candidate(hash_of(account.get())) else { continue };
+            let Some(slot) = self.accounts.likely_slot_for_hash(hash_of(account.get())) else { continue };
             self.accounts.prefetch(slot);
             self.deposits.prefetch_up_to_date(slot);
         }

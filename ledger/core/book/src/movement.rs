@@ -16,7 +16,7 @@ pub enum AccountSide {
 
 impl AccountSide {
     /// Returns the pending and posted balances for this side.
-    fn select(self, balances: &mut Balances) -> (&mut Amount, &mut Amount) {
+    fn pending_and_posted_mut(self, balances: &mut Balances) -> (&mut Amount, &mut Amount) {
         match self {
             Self::Debit => (&mut balances.debits_pending, &mut balances.debits_posted),
             Self::Credit => (&mut balances.credits_pending, &mut balances.credits_posted),
@@ -56,13 +56,13 @@ impl Movement {
     /// Applies the movement to the account on `side`. Returns `false` if the balances are inconsistent with
     /// the record, as with forged data. In that case they wrap around.
     pub fn post(self, balances: &mut Balances, side: AccountSide) -> bool {
-        let (pending, posted) = side.select(balances);
+        let (pending, posted) = side.pending_and_posted_mut(balances);
         add(pending, self.reserved) & subtract(pending, self.released) & add(posted, self.posted)
     }
 
     /// The inverse of [`Movement::post`]: restores the balances from before the record.
     pub fn revert(self, balances: &mut Balances, side: AccountSide) -> bool {
-        let (pending, posted) = side.select(balances);
+        let (pending, posted) = side.pending_and_posted_mut(balances);
         add(pending, self.released) & subtract(pending, self.reserved) & subtract(posted, self.posted)
     }
 }

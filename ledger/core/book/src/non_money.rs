@@ -55,10 +55,10 @@ pub const AGREEMENT_CODE: u16 = 9_306;
 pub const BODY_MAX: usize = 1 << 17;
 
 /// Body bytes per journal record.
-const PART_BYTES: usize = 32;
+const BODY_BYTES_PER_RECORD: usize = 32;
 
 /// Maximum number of journal records in one non-money record.
-pub const NON_MONEY_RECORDS_MAX: usize = 1 + BODY_MAX / PART_BYTES;
+pub const NON_MONEY_RECORDS_MAX: usize = 1 + BODY_MAX / BODY_BYTES_PER_RECORD;
 
 /// An applied command that moved no money, with the fields that readers filter by.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -122,7 +122,7 @@ impl NonMoneyRecord {
         }
     }
 
-    pub(crate) fn records(&self, timestamp: Timestamp) -> impl Iterator<Item = Transfer> {
+    pub(crate) fn to_journal_records(&self, timestamp: Timestamp) -> impl Iterator<Item = Transfer> {
         let record = Transfer { flags: TransferFlags::NON_MONEY, timestamp, ..Transfer::default() };
         let length = |bytes: usize| TimeoutSeconds::new(u32::try_from(bytes).unwrap_or(u32::MAX));
         let header = Transfer {
@@ -135,9 +135,10 @@ impl NonMoneyRecord {
             code: self.code,
             ..record
         };
-        let parts = self.body.chunks(PART_BYTES).zip((0..self.body.len()).step_by(PART_BYTES));
+        let parts =
+            self.body.chunks(BODY_BYTES_PER_RECORD).zip((0..self.body.len()).step_by(BODY_BYTES_PER_RECORD));
         let part = move |(bytes, offset): (&[u8], usize)| {
-            let mut padded = [0; PART_BYTES];
+            let mut padded = [0; BODY_BYTES_PER_RECORD];
             padded.iter_mut().zip(bytes).for_each(|(target, byte)| *target = *byte);
             let [first, second] = halves(padded);
             Transfer {
@@ -151,7 +152,7 @@ impl NonMoneyRecord {
     }
 }
 
-fn halves(padded: [u8; PART_BYTES]) -> [[u8; 16]; 2] {
+fn halves(padded: [u8; BODY_BYTES_PER_RECORD]) -> [[u8; 16]; 2] {
     let (first, second) = padded.split_at(16);
     [first, second].map(|half| half.try_into().expect("half of 32 bytes is 16"))
 }
@@ -194,7 +195,7 @@ impl NonMoneyReader {
             }
             let bytes = [record.amount.get().to_le_bytes(), record.user_data_128.to_le_bytes()];
             non_money.body.extend(bytes.as_flattened().iter().take(remaining));
-            (non_money, remaining.saturating_sub(PART_BYTES))
+            (non_money, remaining.saturating_sub(BODY_BYTES_PER_RECORD))
         } else {
             let non_money = NonMoneyRecord {
                 code: record.code,
@@ -252,8 +253,8 @@ mod tests {
     fn record_of_any_length_round_trips() {
         for length in [0, 1, 31, 32, 33, 64, 1_000, BODY_MAX] {
             let written = non_money(length);
-            let records: Vec<Transfer> = written.records(Timestamp::new(5)).collect();
-            assert_eq!(records.len(), 1 + length.div_ceil(PART_BYTES));
+            let records: Vec<Transfer> = written.to_journal_records(Timestamp::new(5)).collect();
+            assert_eq!(records.len(), 1 + length.div_ceil(BODY_BYTES_PER_RECORD));
             assert!(records.iter().all(|record| !record.is_transfer() && record.id.is_zero()));
             let mut reader = NonMoneyReader::default();
             let mut steps: Vec<ReadStep> = records.iter().map(|record| reader.take(record)).collect();
@@ -266,7 +267,7 @@ mod tests {
 
     #[test]
     fn record_with_a_missing_part_never_completes() {
-        let records: Vec<Transfer> = non_money(100).records(Timestamp::new(5)).collect();
+        let records: Vec<Transfer> = non_money(100).to_journal_records(Timestamp::new(5)).collect();
         for missing in 0..records.len() {
             let mut reader = NonMoneyReader::default();
             let rest = records.iter().enumerate().filter(|(index, _)| *index != missing);

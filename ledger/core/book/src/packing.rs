@@ -25,7 +25,7 @@ impl Book {
             self.deposits.records.pack(&|_, deposit| is_cold_account(deposit.account));
             self.decisions.records.pack(&|_, decision| !decision.is_served());
             self.receivables.pack(&|debtor| !accounts.serves(debtor));
-            self.accounts.pack(&is_cold);
+            self.accounts.pack_cold_accounts(&is_cold);
         }
         self.accounts.packed_for.clone_from(&self.accounts.served);
     }

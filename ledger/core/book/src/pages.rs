@@ -21,9 +21,9 @@ mod tiered;
 #[cfg(test)]
 mod tiered_tests;
 
+pub(crate) use storage::CachedPageSource;
 pub use storage::PageSource;
-pub(crate) use storage::Storage;
-pub(crate) use tiered::{Tiered, TieredTable};
+pub(crate) use tiered::{AnyTieredTable, TieredTable};
 
 use crate::packed::PackedPage;
 use sparse::SparsePage;
@@ -49,7 +49,7 @@ pub struct PageCopy {
 
 /// A page's state relative to the last checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum PageState {
+enum PageCheckpointState {
     /// Unchanged since the last checkpoint.
     Clean,
     /// Modified since the last checkpoint.
@@ -89,7 +89,7 @@ enum StoredPage<T, const PER_PAGE: usize> {
 const RESIDENCY_INVARIANT: &str = "a borrowed record is in memory";
 
 /// The value of a record in a frozen page before a write changed it.
-struct SavedRecord<T> {
+struct CopyOnWriteRecord<T> {
     record: T,
     index_in_page: u16,
     /// The 1-based index of the previous saved record of the same page, or 0 for none.
@@ -101,15 +101,15 @@ pub struct PagedTable<T, const PER_PAGE: usize> {
     pages: Vec<StoredPage<T, PER_PAGE>>,
     /// Whether a packed page holds a temporary copy of its cold records.
     has_unpacked: AtomicBool,
-    states: Vec<PageState>,
+    states: Vec<PageCheckpointState>,
     len: usize,
     copies: Vec<PageCopy>,
-    saved: Vec<SavedRecord<T>>,
-    /// The most recently saved record of each page, encoded as in [`SavedRecord::previous`].
+    saved: Vec<CopyOnWriteRecord<T>>,
+    /// The most recently saved record of each page, encoded as in [`CopyOnWriteRecord::previous`].
     last_saved: Vec<u32>,
     next_frozen: usize,
     /// The checkpoint that holds the evicted records, and this table's number in it.
-    storage: Option<(Arc<Storage>, u16)>,
+    storage: Option<(Arc<CachedPageSource>, u16)>,
 }
 
 #[allow(
@@ -221,7 +221,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
         let (page, index_in_page) = Self::locate(slot);
-        if self.states[page] != PageState::Dirty {
+        if self.states[page] != PageCheckpointState::Dirty {
             self.mark_dirty(page, index_in_page);
         }
         match &mut self.pages[page] {
@@ -237,7 +237,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let slot = self.len;
         if slot.is_multiple_of(PER_PAGE) {
             self.pages.push(StoredPage::Plain(empty_page()));
-            self.states.push(PageState::Dirty);
+            self.states.push(PageCheckpointState::Dirty);
             self.last_saved.push(0);
         }
         self.len = slot.checked_add(1).expect("a table fits in memory");
@@ -308,7 +308,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 
     #[cold]
     fn mark_dirty(&mut self, page: usize, index_in_page: usize) {
-        if self.states[page] == PageState::Frozen {
+        if self.states[page] == PageCheckpointState::Frozen {
             self.save_record(page, index_in_page);
             if !self.saved.len().is_multiple_of(WRITES_PER_COPY) {
                 return;
@@ -316,13 +316,13 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             let copy = self.copy(page);
             self.copies.push(copy);
         }
-        self.states[page] = PageState::Dirty;
+        self.states[page] = PageCheckpointState::Dirty;
     }
 
     fn save_record(&mut self, page: usize, index_in_page: usize) {
         let (record, previous) = (self.read_in_page(page, index_in_page), self.last_saved[page]);
         let index_in_page = u16::try_from(index_in_page).expect("a page has at most 2^16 records");
-        self.saved.push(SavedRecord { record, index_in_page, previous });
+        self.saved.push(CopyOnWriteRecord { record, index_in_page, previous });
         self.last_saved[page] =
             u32::try_from(self.saved.len()).expect("64 saved records per page total less than 2^32");
     }
@@ -357,9 +357,9 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let mut count = 0usize;
         for state in &mut self.states {
             match state {
-                PageState::Clean => {}
-                PageState::Dirty | PageState::Frozen => {
-                    *state = PageState::Frozen;
+                PageCheckpointState::Clean => {}
+                PageCheckpointState::Dirty | PageCheckpointState::Frozen => {
+                    *state = PageCheckpointState::Frozen;
                     count = count.saturating_add(1);
                 }
             }
@@ -370,7 +370,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     /// Returns whether pages of the last freeze remain to be taken.
     pub fn has_frozen(&self) -> bool {
         !self.copies.is_empty()
-            || self.states[self.next_frozen.min(self.states.len())..].contains(&PageState::Frozen)
+            || self.states[self.next_frozen.min(self.states.len())..].contains(&PageCheckpointState::Frozen)
     }
 
     /// Returns up to `pages_max` pages of the last freeze, plus all pages that writes have copied in the
@@ -379,9 +379,12 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let mut pages = core::mem::take(&mut self.copies);
         while pages.len() < pages_max && self.next_frozen < self.states.len() {
             let page = self.next_frozen;
-            if self.states[page] == PageState::Frozen {
-                self.states[page] =
-                    if self.last_saved[page] == 0 { PageState::Clean } else { PageState::Dirty };
+            if self.states[page] == PageCheckpointState::Frozen {
+                self.states[page] = if self.last_saved[page] == 0 {
+                    PageCheckpointState::Clean
+                } else {
+                    PageCheckpointState::Dirty
+                };
                 pages.push(self.copy(page));
             }
             self.next_frozen = page.saturating_add(1);
@@ -398,7 +401,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let records = page.0.as_mut_bytes();
         records.copy_from_slice(&bytes[..records.len()]);
         self.pages.push(StoredPage::Plain(page));
-        self.states.push(PageState::Clean);
+        self.states.push(PageCheckpointState::Clean);
         self.last_saved.push(0);
     }
 
@@ -432,8 +435,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     /// A record of which eight fit in a page.
-    type Large = [[u64; 32]; 32];
-    const PER_PAGE: usize = per_page::<Large>();
+    type LargeRecord = [[u64; 32]; 32];
+    const PER_PAGE: usize = per_page::<LargeRecord>();
 
     #[derive(Clone, Debug)]
     enum Step {
@@ -486,7 +489,7 @@ mod tests {
         #![proptest_config(ProptestConfig::with_cases(200))]
         #[test]
         fn checkpoints_are_consistent_under_concurrent_writes(steps in vec(step(), 1..400)) {
-            let mut table = PagedTable::<Large, PER_PAGE>::new();
+            let mut table = PagedTable::<LargeRecord, PER_PAGE>::new();
             let (mut model, mut at_freeze): (Vec<u64>, Vec<u64>) = (Vec::new(), Vec::new());
             let (mut disk, mut seen_pages) = (BTreeMap::new(), Vec::new());
             for step in steps.into_iter().chain([Step::Take(1_000), Step::Take(1_000), Step::Freeze, Step::Take(1_000)]) {
@@ -515,7 +518,7 @@ mod tests {
                         if was_running && !table.has_frozen() {
                             for (slot, value) in at_freeze.iter().enumerate() {
                                 let (page, index_in_page) = (slot / PER_PAGE, slot % PER_PAGE);
-                                let end = (index_in_page + 1) * size_of::<Large>();
+                                let end = (index_in_page + 1) * size_of::<LargeRecord>();
                                 let stored = &disk[&u32::try_from(page).unwrap()][end - 8..end];
                                 prop_assert_eq!(stored, value.to_ne_bytes(), "slot {}", slot);
                             }

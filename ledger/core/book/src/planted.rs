@@ -7,7 +7,7 @@
 
 use crate::book::Book;
 use crate::command::Command;
-use crate::loan::register::{Borrower, Borrowers};
+use crate::loan::register::{Borrower, OpenLoansByBorrower};
 use crate::quantity::TransferId;
 use crate::transfer::{Transfer, TransferFlags};
 use std::sync::{Mutex, PoisonError};
@@ -16,7 +16,7 @@ use std::sync::{Mutex, PoisonError};
 static FAILING_IDS: Mutex<Vec<u128>> = Mutex::new(Vec::new());
 
 /// Makes every later operation with this id fail an assertion.
-pub fn plant(id: u128) {
+pub fn inject_assertion_failure(id: u128) {
     FAILING_IDS.lock().unwrap_or_else(PoisonError::into_inner).push(id);
 }
 
@@ -24,7 +24,7 @@ pub fn plant(id: u128) {
 static FAILING_ARRIVAL_IDS: Mutex<Vec<u128>> = Mutex::new(Vec::new());
 
 /// Makes a payment with this id fail an assertion when it arrives from another shard.
-pub fn plant_arrival(id: u128) {
+pub fn inject_failure_on_arrival(id: u128) {
     FAILING_ARRIVAL_IDS.lock().unwrap_or_else(PoisonError::into_inner).push(id);
 }
 
@@ -56,13 +56,13 @@ pub(crate) fn fail_at_loan(id: u128) {
 
 /// Rebuilds the borrower lists with only the given loans, identified by slot. If `separately` is set, each
 /// loan gets a separate list.
-pub fn plant_lists(book: &mut Book, listed: &[u32], separately: bool) {
+pub fn inject_borrower_lists(book: &mut Book, listed: &[u32], separately: bool) {
     let register = &book.loans.register;
     let borrower_of = |slot| {
         let borrower = register.borrower(slot, &book.accounts);
         let offset = if separately { u128::from(slot) } else { 0 };
         Borrower { customer: borrower.customer.saturating_add(offset), ..borrower }
     };
-    let (borrowers, _) = Borrowers::restore(register.len(), listed.iter().copied(), borrower_of);
+    let (borrowers, _) = OpenLoansByBorrower::restore(register.len(), listed.iter().copied(), borrower_of);
     book.loans.register.borrowers = borrowers;
 }

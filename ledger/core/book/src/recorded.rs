@@ -30,7 +30,7 @@ pub(crate) struct RecordedReservationTotals {
     free: Vec<u32>,
 }
 
-const SUM_FITS: &str = "the reserved total fits in the account's pending balance";
+const RESERVED_TOTAL_INVARIANT: &str = "the reserved total fits in the account's pending balance";
 
 fn index_of(position: u32) -> usize {
     usize::try_from(position).unwrap_or(usize::MAX)
@@ -62,7 +62,7 @@ impl RecordedReservationTotals {
         let position = self.find(account).unwrap_or_else(|| self.insert_account(account));
         let sum = &mut self.sums[index_of(position)];
         sum.reservations = sum.reservations.checked_add(1).expect("a shard has fewer than 2^32 reservations");
-        *sum.side(side) = sum.side(side).checked_add(amount).expect(SUM_FITS);
+        *sum.side(side) = sum.side(side).checked_add(amount).expect(RESERVED_TOTAL_INVARIANT);
     }
 
     fn insert_account(&mut self, account: AccountSlot) -> u32 {
@@ -80,7 +80,7 @@ impl RecordedReservationTotals {
     pub(crate) fn release(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
         let position = self.find(account).expect("a released amount must have been reserved");
         let sum = &mut self.sums[index_of(position)];
-        *sum.side(side) = sum.side(side).checked_sub(amount).expect(SUM_FITS);
+        *sum.side(side) = sum.side(side).checked_sub(amount).expect(RESERVED_TOTAL_INVARIANT);
         sum.reservations = sum.reservations.saturating_sub(1);
         if sum.reservations == 0 {
             self.index.remove(hash(account), position);

@@ -326,7 +326,7 @@ impl TransferFlags {
 #[doc(hidden)]
 impl AgreementCommand {
     pub fn refusal(&self) -> Option<AgreementStatus> {
-        self.rejection()
+        self.encoding_rejection()
     }
 }
 
@@ -377,7 +377,7 @@ impl Holidays {
 #[doc(hidden)]
 impl Contract {
     pub fn kept_back(&self, drawn: Money) -> Parts {
-        self.withheld(drawn)
+        self.withheld_from_draw(drawn)
     }
 }
 

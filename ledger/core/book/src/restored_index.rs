@@ -6,7 +6,7 @@ use std::thread::{self, JoinHandle};
 
 /// The number of partitions in which a table is filled, by the top eight bits of the hash. With ten million
 /// entries, each takes half a mebibyte.
-const PARTITIONS: usize = 256;
+const HASH_PARTITION_COUNT: usize = 256;
 
 /// The maximum initial capacity.
 const INITIAL_CAPACITY_MAX: usize = 1 << 27;
@@ -30,10 +30,11 @@ impl HashedSlots {
     /// Creates a buffer with capacity for about `count` entries.
     pub(crate) fn with_capacity(count: usize) -> Self {
         let count = count.min(INITIAL_CAPACITY_MAX);
-        let partition_capacity =
-            (count / PARTITIONS).saturating_add(count / PARTITIONS / 16).saturating_add(64);
-        let entries = vec![(0, 0); PARTITIONS.saturating_mul(partition_capacity)];
-        Self { entries, partition_capacity, lens: vec![0; PARTITIONS], overflow: Vec::new() }
+        let partition_capacity = (count / HASH_PARTITION_COUNT)
+            .saturating_add(count / HASH_PARTITION_COUNT / 16)
+            .saturating_add(64);
+        let entries = vec![(0, 0); HASH_PARTITION_COUNT.saturating_mul(partition_capacity)];
+        Self { entries, partition_capacity, lens: vec![0; HASH_PARTITION_COUNT], overflow: Vec::new() }
     }
 
     #[inline]
@@ -79,7 +80,7 @@ pub(crate) struct RestoredIndex {
 
 impl RestoredIndex {
     /// Creates an index for `count` ids.
-    pub(crate) fn of(count: u64) -> Self {
+    pub(crate) fn for_id_count(count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         Self { hashed: Some(HashedSlots::with_capacity(count)), count, ..Self::default() }
     }
@@ -119,7 +120,7 @@ mod tests {
 
     fn assert_all_found(count: u32) {
         let ids: Vec<u128> = (0..u128::from(count)).map(|n| n.wrapping_mul(0x1_0000_0001)).collect();
-        let mut index = RestoredIndex::of(u64::from(count));
+        let mut index = RestoredIndex::for_id_count(u64::from(count));
         // The last page is only partly filled.
         let pages = ids.iter().copied().chain([0; 77]).collect::<Vec<_>>();
         pages.chunks(1_000).for_each(|page| index.add_page(page.iter().copied()));

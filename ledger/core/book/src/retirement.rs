@@ -1,4 +1,4 @@
-//! Retirement: loans that have been inactive for [`RETIREMENT_DAYS`], their events, and credit decisions and
+//! Retirement: loans that have been inactive for [`LOAN_EVICTION_AFTER_DAYS`], their events, and credit decisions and
 //! settled receivables of that age leave memory. They stay in the pages of the checkpoint, and their ids move into indexes that the
 //! checkpoint stores as well.
 //!
@@ -18,8 +18,8 @@
 pub use crate::pages::PageSource;
 
 use crate::behaviour::Behaviour;
-use crate::codec::{Reader, Writer};
-use crate::pages::{Storage, Tiered};
+use crate::codec::{FieldReader, FieldWriter};
+use crate::pages::{AnyTieredTable, CachedPageSource};
 use crate::tables::Table;
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -27,17 +27,17 @@ use std::sync::Arc;
 
 /// The number of days after its last change on which a loan without outstanding amounts may be retired. Decisions
 /// and the ids of loan events leave memory at the same age.
-pub const RETIREMENT_DAYS: i64 = 90;
+pub const LOAN_EVICTION_AFTER_DAYS: i64 = 90;
 
 /// The version of the layout in [`Table::Retirement`].
 const LAYOUT_VERSION: u8 = 1;
 
 /// The tables with records that can be retired, in the order in which the checkpoint lists them.
-pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn Tiered); 8];
+pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn AnyTieredTable); 8];
 
 /// The next piece of work of a sweep. The numbers are the pages at which to continue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum SweepStage {
+pub(crate) enum RetirementSweepStage {
     Index,
     Loans(usize),
     Facts(usize),
@@ -50,10 +50,10 @@ pub(crate) enum SweepStage {
 
 /// A book's checkpoint, and the progress of retiring records to it.
 #[derive(Default)]
-pub(crate) struct Retirement {
-    pub(crate) storage: Option<Arc<Storage>>,
+pub(crate) struct RecordRetirementState {
+    pub(crate) storage: Option<Arc<CachedPageSource>>,
     /// `None` unless a sweep is running, which requires the checkpoint of the last freeze.
-    pub(crate) stage: Option<SweepStage>,
+    pub(crate) stage: Option<RetirementSweepStage>,
     /// The business date on which a sweep last left nothing to retire.
     pub(crate) swept_on: Option<Day>,
     /// The business date on which the running sweep began, unless it has deferred work.
@@ -87,7 +87,7 @@ pub(crate) fn first_hashed_page(behaviour: Behaviour) -> usize {
 
 /// Returns the content of [`Table::Retirement`], which is empty until the first ids have left memory.
 pub(crate) fn encode_layouts(tables: &TieredTables<'_>) -> Vec<u8> {
-    let mut writer = Writer::default();
+    let mut writer = FieldWriter::default();
     if tables.iter().any(|(_, table)| table.indexed() > 0) {
         writer.u8(LAYOUT_VERSION);
         for (_, table) in tables {
@@ -97,18 +97,19 @@ pub(crate) fn encode_layouts(tables: &TieredTables<'_>) -> Vec<u8> {
     writer.bytes
 }
 
-impl Retirement {
+impl RecordRetirementState {
     /// Switches to the durable checkpoint of the last freeze and starts a sweep.
-    pub(crate) fn attach(&mut self, source: Arc<dyn PageSource>, tables: TieredTables<'_>) {
-        let storage = Arc::new(Storage::new(source));
+    pub(crate) fn switch_to_checkpoint(&mut self, source: Arc<dyn PageSource>, tables: TieredTables<'_>) {
+        let storage = Arc::new(CachedPageSource::new(source));
         for (number, table) in tables {
             table.attach(&storage, number);
         }
-        (self.storage, self.stage, self.sweeping_on) = (Some(storage), Some(SweepStage::Index), None);
+        (self.storage, self.stage, self.sweeping_on) =
+            (Some(storage), Some(RetirementSweepStage::Index), None);
     }
 
     /// Prepares empty tables to be restored from a checkpoint without its retired records.
-    pub(crate) fn resume(
+    pub(crate) fn prepare_restore(
         &mut self,
         source: Arc<dyn PageSource>,
         mut tables: TieredTables<'_>,
@@ -118,7 +119,7 @@ impl Retirement {
             let Some(more) = source.read(Table::Retirement.number(), page)? else { break };
             bytes.extend(more);
         }
-        let mut reader = Reader::new(&bytes);
+        let mut reader = FieldReader::new(&bytes);
         match reader.u8() {
             None => {}
             Some(LAYOUT_VERSION) => {
@@ -134,7 +135,7 @@ impl Retirement {
                 ));
             }
         }
-        self.attach(source, tables);
+        self.switch_to_checkpoint(source, tables);
         Ok(skipped)
     }
 }

@@ -5,7 +5,9 @@
 //! receivables.
 
 use crate::book::Book;
-use crate::retirement::{PageSource, RETIREMENT_DAYS, SweepStage, TieredTables, encode_layouts};
+use crate::retirement::{
+    LOAN_EVICTION_AFTER_DAYS, PageSource, RetirementSweepStage, TieredTables, encode_layouts,
+};
 use crate::tables::Table;
 use fen_terms::Day;
 use std::sync::Arc;
@@ -17,7 +19,7 @@ const PAGES_PER_STEP: usize = 8;
 const UNSTORED_PAGES_MAX: usize = 16_384;
 
 impl Book {
-    fn tiered_tables(&mut self) -> (TieredTables<'_>, &mut crate::retirement::Retirement) {
+    fn tiered_tables(&mut self) -> (TieredTables<'_>, &mut crate::retirement::RecordRetirementState) {
         let [loans, facts, events, orders] = self.loans.register.tiered_tables();
         let [claims, assignments] = self.receivables.tiered_tables();
         let tables: TieredTables<'_> = [
@@ -41,12 +43,12 @@ impl Book {
     pub fn attach_checkpoint(&mut self, source: Arc<dyn PageSource>) {
         assert!(!self.has_frozen(), "a durable checkpoint has all of its pages");
         let (tables, retirement) = self.tiered_tables();
-        retirement.attach(source, tables);
+        retirement.switch_to_checkpoint(source, tables);
     }
 
     /// Returns the reason why a retired record could not be read, if that has happened.
     pub fn storage_failure(&self) -> Option<&str> {
-        self.retirement.storage.as_ref()?.failure()
+        self.retirement.storage.as_ref()?.first_read_error()
     }
 
     /// Ends the sweep, and returns the list of retired records for the checkpoint that is starting.
@@ -62,7 +64,7 @@ impl Book {
         let is_due =
             |today: &Day| self.behaviour().retires_closed_loans() && self.retirement.swept_on != Some(*today);
         let today = self.loans.business_date.filter(is_due);
-        let horizon = today.and_then(|today| today.plus_days(RETIREMENT_DAYS.saturating_neg()));
+        let horizon = today.and_then(|today| today.plus_days(LOAN_EVICTION_AFTER_DAYS.saturating_neg()));
         let Some(horizon) = horizon else {
             self.retirement.stage = None;
             return false;
@@ -73,46 +75,56 @@ impl Book {
             if self.retirement.stage.is_none() {
                 self.retirement.swept_on = self.retirement.sweeping_on;
             }
-            if stage == SweepStage::Index {
+            if stage == RetirementSweepStage::Index {
                 break;
             }
         }
         self.retirement.stage.is_some()
     }
 
-    fn advance_sweep(&mut self, stage: SweepStage, horizon: Day) -> Option<SweepStage> {
+    fn advance_sweep(&mut self, stage: RetirementSweepStage, horizon: Day) -> Option<RetirementSweepStage> {
         let register = &mut self.loans.register;
         match stage {
-            SweepStage::Index => {
-                Some(if self.index_step(horizon) { SweepStage::Index } else { SweepStage::Loans(0) })
-            }
-            SweepStage::Loans(page) => {
+            RetirementSweepStage::Index => Some(if self.index_step(horizon) {
+                RetirementSweepStage::Index
+            } else {
+                RetirementSweepStage::Loans(0)
+            }),
+            RetirementSweepStage::Loans(page) => {
                 let recorded_through = self.collections.recorded_through();
                 Some(
                     self.loans
                         .retire_page(page, horizon, recorded_through)
-                        .map_or(SweepStage::Facts(0), SweepStage::Loans),
+                        .map_or(RetirementSweepStage::Facts(0), RetirementSweepStage::Loans),
                 )
             }
-            SweepStage::Facts(page) => {
-                Some(register.retire_facts(page).map_or(SweepStage::Cases(0), SweepStage::Facts))
-            }
-            SweepStage::Cases(page) => Some(
+            RetirementSweepStage::Facts(page) => Some(
+                register
+                    .retire_facts(page)
+                    .map_or(RetirementSweepStage::Cases(0), RetirementSweepStage::Facts),
+            ),
+            RetirementSweepStage::Cases(page) => Some(
                 self.collections
                     .retire_cases(&self.loans, page)
-                    .map_or(SweepStage::Events(0), SweepStage::Cases),
+                    .map_or(RetirementSweepStage::Events(0), RetirementSweepStage::Cases),
             ),
-            SweepStage::Events(page) => {
-                Some(register.retire_events(page).map_or(SweepStage::Decisions(0), SweepStage::Events))
-            }
-            SweepStage::Decisions(page) => {
-                Some(self.decisions.retire_page(page).map_or(SweepStage::Claims(0), SweepStage::Decisions))
-            }
-            SweepStage::Claims(page) => Some(
-                self.receivables.retire_claims(page).map_or(SweepStage::Assignments(0), SweepStage::Claims),
+            RetirementSweepStage::Events(page) => Some(
+                register
+                    .retire_events(page)
+                    .map_or(RetirementSweepStage::Decisions(0), RetirementSweepStage::Events),
             ),
-            SweepStage::Assignments(page) => {
-                self.receivables.retire_assignments(page).map(SweepStage::Assignments)
+            RetirementSweepStage::Decisions(page) => Some(
+                self.decisions
+                    .retire_page(page)
+                    .map_or(RetirementSweepStage::Claims(0), RetirementSweepStage::Decisions),
+            ),
+            RetirementSweepStage::Claims(page) => Some(
+                self.receivables
+                    .retire_claims(page)
+                    .map_or(RetirementSweepStage::Assignments(0), RetirementSweepStage::Claims),
+            ),
+            RetirementSweepStage::Assignments(page) => {
+                self.receivables.retire_assignments(page).map(RetirementSweepStage::Assignments)
             }
         }
     }

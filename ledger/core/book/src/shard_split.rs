@@ -16,7 +16,7 @@ use crate::home::{Side, Slots};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::register::to_usize;
-use crate::loan::unbilled::{Accruals, Unbilled};
+use crate::loan::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use fen_deposits::{Accrued, Accruing};
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ impl Book {
         self.decisions.split(moving, side);
         let Self { loans, accounts, .. } = self;
         let today = loans.today();
-        let mut moved: BTreeMap<ProductId, Accruals> = BTreeMap::new();
+        let mut moved: BTreeMap<ProductId, ProductUnbilledInterest> = BTreeMap::new();
         for slot in loans.register.slots() {
             let record = *loans.register.record(slot);
             let moves = moving.holds(accounts.get(record.account).id);
@@ -47,7 +47,7 @@ impl Book {
             let (_, unbilled) = loans.posted_state(slot, accounts);
             let product_id = loans.register.agreement(slot).product_id;
             if moves {
-                moved.entry(product_id).or_default().replace(&Unbilled::default(), &unbilled);
+                moved.entry(product_id).or_default().replace(&UnbilledAccrual::default(), &unbilled);
             }
             if leaves == record.has_moved_away() {
                 continue;
@@ -55,11 +55,12 @@ impl Book {
             loans.register.records.get_mut(to_usize(slot)).set_moved_away(leaves);
             let product_entry =
                 loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
-            let zero = Unbilled::default();
+            let zero = UnbilledAccrual::default();
             let (before, after) = if leaves { (&unbilled, &zero) } else { (&zero, &unbilled) };
             product_entry.accruals.replace(before, after);
             let borrowers = loans.register.update_indexes(slot, &record, accounts);
-            product_entry.exposure += loans.register.record(slot).owed() - record.owed();
+            product_entry.exposure +=
+                loans.register.record(slot).principal_towards_limits() - record.principal_towards_limits();
             let count = product_entry.borrowers.checked_add_signed(borrowers);
             product_entry.borrowers = count.expect("a removed borrower must have been counted");
         }

@@ -10,15 +10,15 @@ pub use crate::tables::{Table, TablePage};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::callers::Callers;
-use crate::collections::{CollectionTables, Collections};
+use crate::callers::CallerTrackingState;
+use crate::collections::{CollectionCaseRegister, CollectionTables};
 use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
 use crate::deposit::value_days::PackedTable;
 use crate::journal::{Chunk, OpeningBalance, PartPost};
 use crate::loan::loans::Loans;
-use crate::loan::{LoanCounts, LoanTables};
-use crate::microfinance::Microfinance;
+use crate::loan::{LoanTableRecordCounts, LoanTables};
+use crate::microfinance::MicrofinanceRegister;
 use crate::pages::{PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
 use crate::payment_files::Batches;
 use crate::pendings::{Pending, Pendings};
@@ -26,7 +26,9 @@ use crate::purpose::register::Purposes;
 use crate::quantity::Timestamp;
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::RestoredIndex;
-use crate::retirement::{PageSource, Retirement, SkippedPages, TieredTables, describes_retirement};
+use crate::retirement::{
+    PageSource, RecordRetirementState, SkippedPages, TieredTables, describes_retirement,
+};
 use crate::tail::Tail;
 use crate::transfer::Transfer;
 use core::cmp::Ordering;
@@ -91,7 +93,7 @@ pub struct Frozen {
     pub pages: Vec<TablePage>,
 }
 
-fn count(len: usize) -> u64 {
+fn len_to_u64(len: usize) -> u64 {
     u64::try_from(len).unwrap_or(u64::MAX)
 }
 
@@ -131,13 +133,13 @@ impl Book {
         let header = Header {
             clock: self.clock,
             last_transfer_stamp: self.tail.last_transfer_timestamp(),
-            accounts: count(self.accounts.table.len()),
-            limits: count(self.accounts.limits.len()),
-            pendings: count(self.pendings.table.len()),
-            records: count(chunk.records.len()),
-            touches: count(chunk.touches.len()),
-            part_posts: count(chunk.part_posts.len()),
-            loan_bytes: count(loans.len()),
+            accounts: len_to_u64(self.accounts.table.len()),
+            limits: len_to_u64(self.accounts.limits.len()),
+            pendings: len_to_u64(self.pendings.table.len()),
+            records: len_to_u64(chunk.records.len()),
+            touches: len_to_u64(chunk.touches.len()),
+            part_posts: len_to_u64(chunk.part_posts.len()),
+            loan_bytes: len_to_u64(loans.len()),
             loans: loan_counts.loans,
             loan_events: loan_counts.events,
             loan_order_lines: loan_counts.order_lines,
@@ -221,8 +223,8 @@ pub struct Restore {
     deposit_steps: ClosingBalanceTable,
     value_days: PackedTable,
     behaviour: Behaviour,
-    callers: Callers,
-    retirement: Retirement,
+    callers: CallerTrackingState,
+    retirement: RecordRetirementState,
     skipped: SkippedPages,
     next: BTreeMap<u16, u32>,
 }
@@ -246,7 +248,7 @@ impl Restore {
     }
 
     fn begin(header: &Header) -> Self {
-        let loan_counts = LoanCounts {
+        let loan_counts = LoanTableRecordCounts {
             loans: header.loans,
             events: header.loan_events,
             order_lines: header.loan_order_lines,
@@ -254,7 +256,7 @@ impl Restore {
         };
         Self {
             header: *header,
-            account_ids: RestoredIndex::of(header.accounts),
+            account_ids: RestoredIndex::for_id_count(header.accounts),
             loan_tables: LoanTables::of(loan_counts),
             ..Self::default()
         }
@@ -278,7 +280,7 @@ impl Restore {
             assignments,
             self.collections.tiered_table(),
         ];
-        self.skipped = self.retirement.resume(source, tables)?;
+        self.skipped = self.retirement.prepare_restore(source, tables)?;
         self.loan_tables.size_indexes();
         Ok(self.skipped.clone())
     }
@@ -342,7 +344,7 @@ impl Restore {
                 let (version, callers) = Behaviour::read_from_prefix(bytes)
                     .map_err(|_| "the behaviour version must be two bytes")?;
                 self.behaviour = version;
-                self.callers = Callers::read(callers).unwrap_or_default();
+                self.callers = CallerTrackingState::read(callers).unwrap_or_default();
             }
             Some(Table::Retirement | Table::RetiredIds) => {}
             None => return Err(format!("table {table} is unknown to this release")),
@@ -406,9 +408,9 @@ impl Restore {
             batches: Batches::from_bytes(&self.batches)?,
             callers: self.callers,
             purposes: Purposes::restore(&self.purposes)?,
-            microfinance: Microfinance::restore(&self.microfinance)?,
+            microfinance: MicrofinanceRegister::restore(&self.microfinance)?,
             decisions: Decisions::restore(&self.decisions, self.decision_records)?,
-            collections: Collections::restore(self.collections)?,
+            collections: CollectionCaseRegister::restore(self.collections)?,
             remote_payees: BTreeMap::new(),
             remote_claim_payments: BTreeSet::new(),
             payment_steps: BTreeMap::new(),

@@ -182,7 +182,7 @@ impl Tail {
     /// Records an account's first entry in the open chunk, with its prior recorded balances and its previous
     /// chunk marker.
     #[inline]
-    pub(crate) fn touch(&mut self, slot: AccountSlot, opening: Balances, previous: u32) {
+    pub(crate) fn record_first_account_entry(&mut self, slot: AccountSlot, opening: Balances, previous: u32) {
         self.open.touches.push(OpeningBalance { opening, slot, previous, reserved: 0 });
     }
 

@@ -7,9 +7,9 @@ use crate::transfer::Transfer;
 pub const VOUCHER_CODE: u16 = 9_904;
 
 /// The `user_data_32` that distinguishes those transfers from a client's own with the same code.
-pub const VOUCHER_MARK: u32 = 0x6665_6e76;
+pub const VOUCHER_USER_DATA_MARKER: u32 = 0x6665_6e76;
 
 /// Returns whether a transfer is a leg of a voucher, or the reversal of one.
 pub fn is_voucher(transfer: &Transfer) -> bool {
-    transfer.code.get() == VOUCHER_CODE && transfer.user_data_32 == VOUCHER_MARK
+    transfer.code.get() == VOUCHER_CODE && transfer.user_data_32 == VOUCHER_USER_DATA_MARKER
 }

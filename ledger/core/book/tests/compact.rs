@@ -10,7 +10,7 @@
 
 use crate::common;
 
-use common::{Pages, loan_state_bytes};
+use common::{InMemoryCheckpoint, loan_state_bytes};
 use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
 use fen_book::loan::classes::Class;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -33,8 +33,8 @@ use fen_terms::{
 
 const CNY: LedgerCode = LedgerCode::new(156);
 const BANK: u128 = 9;
-const PRODUCTS: u64 = 3;
-const BORROWERS: u64 = 4;
+const PRODUCT_COUNT: u64 = 3;
+const BORROWER_COUNT: u64 = 4;
 
 /// A small self-contained random number generator, so that a seed produces the same scenario everywhere.
 struct Rng(u64);
@@ -136,15 +136,16 @@ fn product(id: u128, rng: &mut Rng) -> Product {
 
 struct Fixture {
     book: Book,
-    pages: Pages,
+    pages: InMemoryCheckpoint,
     clock: u64,
     loans_max: u32,
 }
 
 impl Fixture {
     fn new(loans_max: u32) -> Self {
-        let mut fixture = Self { book: Book::new(), pages: Pages::default(), clock: 1_000, loans_max };
-        let mut accounts: Vec<Account> = (1..=BORROWERS)
+        let mut fixture =
+            Self { book: Book::new(), pages: InMemoryCheckpoint::default(), clock: 1_000, loans_max };
+        let mut accounts: Vec<Account> = (1..=BORROWER_COUNT)
             .map(|id| Account {
                 id: AccountId::new(u128::from(id)),
                 ledger: CNY,
@@ -164,7 +165,7 @@ impl Fixture {
         self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty())
     }
 
-    fn loans(&mut self, command: &LoanCommand) -> LoanReply {
+    fn apply_loan_command(&mut self, command: &LoanCommand) -> LoanReply {
         let Reply::Loans(reply) = self.apply(&Command::Loans(&command.encode())) else {
             panic!("expected a loan reply")
         };
@@ -191,7 +192,9 @@ impl Fixture {
     fn day_end(&mut self, through: BusinessDate, rng: &mut Rng) {
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: self.loans_max };
-            let LoanReply::DayEnd(reply) = self.loans(&command) else { panic!("expected a day-end reply") };
+            let LoanReply::DayEnd(reply) = self.apply_loan_command(&command) else {
+                panic!("expected a day-end reply")
+            };
             if reply.is_done {
                 assert_eq!(reply.outcome.status, LoanStatus::Created);
                 break;
@@ -284,8 +287,8 @@ fn operation(
     let account_id = AccountId::ZERO;
     if loans == 0 || rng.one_in(5) {
         let opening = Opening {
-            product_id: 100 + u128::from(rng.below(PRODUCTS)),
-            account_id: AccountId::new(1 + u128::from(rng.below(BORROWERS))),
+            product_id: 100 + u128::from(rng.below(PRODUCT_COUNT)),
+            account_id: AccountId::new(1 + u128::from(rng.below(BORROWER_COUNT))),
             amount: Amount::new(u128::from(1 + rng.below(1_000_000))),
             terms: SpecifiedTerms { periods: Some(rng.choose(&[1, 3, 5, 12])), ..SpecifiedTerms::default() },
             facts: Facts { decision: u128::from(rng.below(3)), score: 7, ..Facts::default() },
@@ -344,7 +347,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     for fixture in &mut fixtures {
         fixture.book.set_behaviour(behaviour);
     }
-    let products: Vec<Product> = (100..100 + PRODUCTS)
+    let products: Vec<Product> = (100..100 + PRODUCT_COUNT)
         .map(|id| {
             loop {
                 let product = product(u128::from(id), &mut rng);
@@ -356,7 +359,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
         .collect();
     for product in &products {
         for fixture in &mut fixtures {
-            let reply = fixture.loans(&LoanCommand::PutProduct(Box::new(product.clone())));
+            let reply = fixture.apply_loan_command(&LoanCommand::PutProduct(Box::new(product.clone())));
             assert!(matches!(reply, LoanReply::Product(outcome) if outcome.status == ProductStatus::Created));
         }
     }
@@ -376,7 +379,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
             let transfer = Transfer {
                 id: TransferId::new(next_id),
                 debit_account_id: AccountId::new(BANK),
-                credit_account_id: AccountId::new(1 + u128::from(rng.below(BORROWERS))),
+                credit_account_id: AccountId::new(1 + u128::from(rng.below(BORROWER_COUNT))),
                 amount: Amount::new(u128::from(rng.below(100_000))),
                 ledger: CNY,
                 code: Code::new(1),
@@ -391,11 +394,11 @@ fn run_scenario(seed: u64) -> (usize, usize) {
             let mut statuses = Vec::new();
             for fixture in &mut fixtures {
                 let LoanReply::Orders(outcomes) =
-                    fixture.loans(&LoanCommand::Orders(vec![operation.clone()]))
+                    fixture.apply_loan_command(&LoanCommand::Orders(vec![operation.clone()]))
                 else {
                     panic!("expected a reply to loan operations")
                 };
-                let retry = fixture.loans(&LoanCommand::Orders(vec![operation.clone()]));
+                let retry = fixture.apply_loan_command(&LoanCommand::Orders(vec![operation.clone()]));
                 if outcomes[0].status == LoanStatus::Created {
                     let mut expected = outcomes.clone();
                     expected[0].status = LoanStatus::Exists;

@@ -76,7 +76,7 @@ impl Bank {
         self.book.apply(command, Timestamp::new(timestamp), &Prefetch::empty())
     }
 
-    fn deposit(&mut self, command: &AgreementCommand) -> Status {
+    fn apply_agreement_command(&mut self, command: &AgreementCommand) -> Status {
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
             panic!("unexpected reply")
         };
@@ -84,22 +84,22 @@ impl Bank {
         outcomes[0].status
     }
 
-    fn put(&mut self, terms: &DepositTerms) -> Status {
+    fn put_product(&mut self, terms: &DepositTerms) -> Status {
         let (charges, dormant_after) = (self.charges, self.dormant_after);
         let product = DepositProduct { id: 5, ledger: LEDGER, terms: terms.clone(), charges, dormant_after };
-        self.deposit(&AgreementCommand::PutProduct(Box::new(product)))
+        self.apply_agreement_command(&AgreementCommand::PutProduct(Box::new(product)))
     }
 
     fn open(&mut self, on: Day, renews: bool) -> Status {
         let action = AgreementAction::OpenDeposit { product_id: 5, renews };
         let operation = AgreementOrder { account_id: SAVINGS, effective_on: date(on), act: action };
-        self.deposit(&AgreementCommand::Orders(vec![operation]))
+        self.apply_agreement_command(&AgreementCommand::Orders(vec![operation]))
     }
 
     /// Applies an agreement operation on the business date.
     fn apply_agreement(&mut self, account_id: AccountId, action: AgreementAction) -> Status {
         let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
-        self.deposit(&AgreementCommand::Orders(vec![operation]))
+        self.apply_agreement_command(&AgreementCommand::Orders(vec![operation]))
     }
 
     fn close(&mut self) -> Status {
@@ -107,7 +107,7 @@ impl Bank {
     }
 
     /// Deposits an amount, or withdraws it if negative.
-    fn pay(&mut self, amount: i128) {
+    fn deposit_or_withdraw(&mut self, amount: i128) {
         assert_eq!(self.try_to_pay(SAVINGS, amount), "created");
     }
 
@@ -161,7 +161,7 @@ impl Bank {
     }
 
     /// Returns the interest and tax posted since the deposit was opened.
-    fn earned(&self) -> (i128, i128) {
+    fn posted_interest_and_tax(&self) -> (i128, i128) {
         self.book.deposit(SAVINGS).map_or((0, 0), |deposit| (deposit.interest, deposit.tax))
     }
 
@@ -214,7 +214,12 @@ fn terms(every: PostingEvery, compounding: Compounding) -> DepositTerms {
 }
 
 /// Returns the interest and tax that the whole-lifetime calculation books before a date.
-fn expected(terms: &DepositTerms, opened_on: Day, movements: &[(Day, i128)], before: Day) -> (i128, i128) {
+fn expected_interest_and_tax(
+    terms: &DepositTerms,
+    opened_on: Day,
+    movements: &[(Day, i128)],
+    before: Day,
+) -> (i128, i128) {
     let movements =
         movements.iter().map(|(on, amount)| Movement { on: *on, amount: *amount, booked_on: None });
     let through = before.plus_days(400).unwrap();
@@ -243,13 +248,13 @@ proptest! {
         let terms = DepositTerms { withholding: taxed.then_some(tax), ..terms(every, compounding) };
         let opened_on = day("2026-01-15");
         let mut bank = Bank::new();
-        assert_eq!(bank.put(&terms), Status::Created);
+        assert_eq!(bank.put_product(&terms), Status::Created);
         assert_eq!(bank.open(opened_on, false), Status::Created);
         let (mut today, mut movements) = (opened_on, Vec::new());
         for (number, (days, amount)) in moves.into_iter().enumerate() {
             let amount = if number % 3 == 2 { -amount.min(bank.balance(SAVINGS) / 2) } else { amount };
             if amount != 0 {
-                bank.pay(amount);
+                bank.deposit_or_withdraw(amount);
                 movements.push((today, amount));
             }
             if number % 4 == 1 {
@@ -257,14 +262,14 @@ proptest! {
             }
             today = today.plus_days(days).unwrap();
             bank.advance_to(today);
-            let (interest, tax) = expected(&terms, opened_on, &movements, today);
-            prop_assert_eq!(bank.earned(), (interest, tax), "{} before {}", every, today);
+            let (interest, tax) = expected_interest_and_tax(&terms, opened_on, &movements, today);
+            prop_assert_eq!(bank.posted_interest_and_tax(), (interest, tax), "{} before {}", every, today);
             let paid: i128 = movements.iter().map(|(_, amount)| amount).sum();
             prop_assert_eq!(bank.balance(SAVINGS), paid + interest - tax);
         }
         let role = |role| bank.balance(deposit_control_account(5, role));
         let (expense, accrued) = (role(DepositRole::InterestExpense), role(DepositRole::InterestPayable));
-        prop_assert_eq!((-expense - accrued, role(DepositRole::TaxPayable)), bank.earned());
+        prop_assert_eq!((-expense - accrued, role(DepositRole::TaxPayable)), bank.posted_interest_and_tax());
         // No payment was made since the last day-end, so the reported accrual equals the posted one, except
         // for compounding.
         let reported = bank.book.deposit(SAVINGS).unwrap().accrued;
@@ -278,15 +283,15 @@ proptest! {
 fn multi_day_close_matches_daily_close() {
     let run = |step: i64| {
         let mut bank = Bank::new();
-        bank.put(&terms(PostingEvery::Quarter, Compounding::WhenPosted));
+        bank.put_product(&terms(PostingEvery::Quarter, Compounding::WhenPosted));
         bank.open(day("2026-01-01"), false);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         let (mut today, last) = (day("2026-01-01"), day("2027-01-01"));
         while today < last {
             today = today.plus_days(step).unwrap().min(last);
             bank.advance_to(today);
         }
-        (bank.earned(), bank.balance(SAVINGS))
+        (bank.posted_interest_and_tax(), bank.balance(SAVINGS))
     };
     // 10,000.00 at 3.65 % earns 1.00 a day. With compounding, the quarters earn 90.00, 91.82, 93.67 and
     // 94.53.
@@ -312,32 +317,32 @@ fn accrued_interest_appears_in_general_ledger() {
         ..terms(PostingEvery::Quarter, Compounding::WhenPosted)
     };
     let mut bank = Bank::new();
-    bank.put(&savings);
+    bank.put_product(&savings);
     bank.open(day("2026-01-01"), false);
-    bank.pay(1_000_000);
+    bank.deposit_or_withdraw(1_000_000);
     let ledger = |bank: &Bank| DepositRole::ALL.map(|role| bank.balance(deposit_control_account(5, role)));
     bank.advance_to(day("2026-01-11"));
     // Interest expense, income, tax, interest payable and receivable: 10,000.00 at 3.65 % for ten days.
     assert_eq!(ledger(&bank), [-1_000, 0, 0, 1_000, 0, 0]);
     // Two rate changes, the second with a higher tier threshold. Savings accounts pick them up immediately.
     let doubled = DepositTerms { changes: vec![change("2026-01-21", "7.3", 0)], ..savings.clone() };
-    assert_eq!(bank.put(&doubled), Status::Created);
+    assert_eq!(bank.put_product(&doubled), Status::Created);
     bank.advance_to(day("2026-01-31"));
     assert_eq!(ledger(&bank)[3], 1_000 + 1_000 + 2_000);
     let mut bank = bank.restored();
     let changes = vec![change("2026-01-21", "7.3", 0), change("2026-02-10", "7.3", 1_000_000)];
-    assert_eq!(bank.put(&DepositTerms { changes, ..savings }), Status::Created);
+    assert_eq!(bank.put_product(&DepositTerms { changes, ..savings }), Status::Created);
     bank.advance_to(day("2026-02-10"));
     assert_eq!(ledger(&bank)[3], 6_000);
     bank.advance_to(day("2026-02-20"));
     assert_eq!(ledger(&bank)[3], 6_000, "from the 10th, no tier applies to this balance");
     // Overdrawn by 10,000.00 for ten days.
-    bank.pay(-2_000_000);
+    bank.deposit_or_withdraw(-2_000_000);
     bank.advance_to(day("2026-03-02"));
     assert_eq!(ledger(&bank), [-6_000, 10_000, 0, 6_000, -10_000, 0]);
     bank.advance_to(day("2026-04-01"));
     assert_eq!(ledger(&bank)[3..], [0, 0, 0], "posted to the account");
-    assert_eq!(bank.earned().0, 6_000 - 40_000);
+    assert_eq!(bank.posted_interest_and_tax().0, 6_000 - 40_000);
 }
 
 #[test]
@@ -355,14 +360,14 @@ fn account_is_charged_its_product_fees() {
         tiers: DepositTerms::simple(AnnualRate::ZERO).tiers,
         ..terms(PostingEvery::Month, Compounding::None)
     };
-    assert_eq!(bank.put(&free), Status::Created);
+    assert_eq!(bank.put_product(&free), Status::Created);
     assert_eq!(bank.open(day("2026-01-15"), false), Status::Created);
-    bank.pay(10_000);
-    (0..3).for_each(|_| bank.pay(-100));
+    bank.deposit_or_withdraw(10_000);
+    (0..3).for_each(|_| bank.deposit_or_withdraw(-100));
     bank.advance_to(day("2026-02-01"));
     // The opening fee, one monthly fee, and two payments beyond the free one.
     assert_eq!(bank.balance(SAVINGS), 9_700 - 500 - 100 - 40);
-    bank.pay(-9_000);
+    bank.deposit_or_withdraw(-9_000);
     bank.advance_to(day("2026-03-01"));
     assert_eq!(bank.balance(SAVINGS), 0, "only 60 of the monthly fee of 100 was covered");
     assert_eq!(bank.balance(deposit_control_account(5, DepositRole::FeeIncome)), 700);
@@ -386,15 +391,15 @@ fn closing_mid_period_settles_like_period_end() {
     // payments cost 0.20, the fee for one.
     for (version, interest, fees) in [(Behaviour::THIRD, 4_100, 0), (Behaviour::FOURTH, 13_100, 220)] {
         let mut bank = Bank { charges, ..Bank::with_behaviour(version) };
-        assert_eq!(bank.put(&plain), Status::Created);
+        assert_eq!(bank.put_product(&plain), Status::Created);
         assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         bank.advance_to(day("2026-01-20"));
-        assert_eq!(bank.put(&higher_rate), Status::Created);
+        assert_eq!(bank.put_product(&higher_rate), Status::Created);
         bank.advance_to(day("2026-02-11"));
-        (0..3).for_each(|_| bank.pay(-1));
+        (0..3).for_each(|_| bank.deposit_or_withdraw(-1));
         assert_eq!(bank.close(), Status::Created);
-        assert_eq!(bank.earned().0, interest, "{version}");
+        assert_eq!(bank.posted_interest_and_tax().0, interest, "{version}");
         assert_eq!(bank.balance(SAVINGS), 1_000_000 - 3 + interest - fees, "{version}");
         bank.advance_to(day("2026-05-01"));
         let accrued = [DepositRole::InterestPayable, DepositRole::FeeIncome];
@@ -402,15 +407,15 @@ fn closing_mid_period_settles_like_period_end() {
     }
     // An account that is closed on its first day, or at the start of a month, pays no fee for that month.
     let mut bank = Bank { charges, ..Bank::new() };
-    assert_eq!(bank.put(&plain), Status::Created);
+    assert_eq!(bank.put_product(&plain), Status::Created);
     assert_eq!(bank.open(day("2026-01-02"), false), Status::Created);
-    bank.pay(10_000);
+    bank.deposit_or_withdraw(10_000);
     assert_eq!(bank.close(), Status::Created);
     assert_eq!(bank.balance(SAVINGS), 10_000);
     assert_eq!(bank.open(day("2026-01-02"), false), Status::Created);
     bank.advance_to(day("2026-04-01"));
     let before = bank.balance(SAVINGS);
-    bank.pay(-1);
+    bank.deposit_or_withdraw(-1);
     assert_eq!(bank.close(), Status::Created);
     assert_eq!(bank.balance(SAVINGS), before - 1, "one payment is still free");
 }
@@ -426,15 +431,15 @@ fn half_month_earns_on_its_lowest_balance() {
     };
     let earned = |version, booked, temporary| {
         let mut bank = Bank::with_behaviour(version);
-        assert_eq!(bank.put(&half_months(booked)), Status::Created);
+        assert_eq!(bank.put_product(&half_months(booked)), Status::Created);
         assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         bank.advance_to(day("2026-02-03"));
-        bank.pay(temporary);
+        bank.deposit_or_withdraw(temporary);
         bank.advance_to(day("2026-02-10"));
-        bank.pay(-temporary);
+        bank.deposit_or_withdraw(-temporary);
         bank.advance_to(day("2026-03-02"));
-        bank.earned().0
+        bank.posted_interest_and_tax().0
     };
     // 1 % for the second half of January, and for each half of February.
     assert_eq!(earned(Behaviour::FOURTH, Booked::LastDay, 0), 10_000 + 10_100 + 10_100);
@@ -463,13 +468,13 @@ fn overdraft_is_charged_daily_and_covers_fees() {
         ..terms(PostingEvery::Quarter, Compounding::None)
     };
     let mut bank = Bank { charges, ..Bank::new() };
-    assert_eq!(bank.put(&free), Status::Created);
+    assert_eq!(bank.put_product(&free), Status::Created);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
     bank.advance_to(day("2026-01-27"));
-    bank.pay(-10_001);
+    bank.deposit_or_withdraw(-10_001);
     let mut bank = bank.restored();
     bank.advance_to(day("2026-03-05"));
-    bank.pay(1);
+    bank.deposit_or_withdraw(1);
     bank.advance_to(day("2026-04-01"));
     // Three monthly fees, then overdraft fees for five days of January, the monthly cap for February, and
     // four days of March.
@@ -480,7 +485,7 @@ fn overdraft_is_charged_daily_and_covers_fees() {
 /// state and balances.
 fn run_sweep_scenario(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
     let mut bank = Bank { chunk, dormant_after: 1, ..Bank::new() };
-    assert_eq!(bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted)), Status::Created);
+    assert_eq!(bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted)), Status::Created);
     let mut today = day("2026-01-01");
     assert_eq!(bank.open(today, false), Status::Created);
     assert_eq!(
@@ -529,11 +534,11 @@ fn sweeps_are_independent_of_chunks_and_checkpoints() {
 #[test]
 fn dormant_account_rejects_debits_until_reactivated() {
     let mut bank = Bank { dormant_after: 3, ..Bank::new() };
-    bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted));
+    bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted));
     bank.open(day("2026-01-15"), false);
-    bank.pay(1_000_000);
+    bank.deposit_or_withdraw(1_000_000);
     bank.advance_to(day("2026-02-10"));
-    bank.pay(-1);
+    bank.deposit_or_withdraw(-1);
     // Monthly interest postings do not count as customer activity.
     let mut bank = bank.restored();
     bank.advance_to(day("2026-05-09"));
@@ -557,16 +562,16 @@ fn transfer_earns_from_its_value_date() {
         let action = AgreementAction::ValueTransfer { transfer_id, value_on: day(on), correction: None };
         let operation =
             AgreementOrder { account_id: SAVINGS, effective_on: BusinessDate::default(), act: action };
-        bank.deposit(&AgreementCommand::Orders(vec![operation]))
+        bank.apply_agreement_command(&AgreementCommand::Orders(vec![operation]))
     };
     let start_bank = |dates: &[&str]| {
         let mut bank = Bank::new();
         // A later rate change keeps interest linear in each amount.
         let terms = terms(PostingEvery::Month, Compounding::WhenPosted);
         let later = RateChange { on: day("2027-01-01"), tiers: terms.tiers.clone() };
-        bank.put(&DepositTerms { changes: vec![later], ..terms });
+        bank.put_product(&DepositTerms { changes: vec![later], ..terms });
         bank.open(day("2026-01-01"), false);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         for today in dates {
             bank.advance_to(day(today));
         }
@@ -574,25 +579,28 @@ fn transfer_earns_from_its_value_date() {
     };
     // Another 10,000.00 is booked on 21 January and valued on the 11th, which adds ten days at 1.00.
     let mut bank = start_bank(&["2026-01-21"]);
-    bank.pay(1_000_000);
+    bank.deposit_or_withdraw(1_000_000);
     assert_eq!(value(&mut bank, 2, "2026-01-11"), Status::Created);
     assert_eq!(value(&mut bank, 2, "2026-01-11"), Status::Exists);
     let mut bank = bank.restored();
     bank.advance_to(day("2026-02-01"));
-    assert_eq!(bank.earned().0, 3_100 + 1_100 + 1_000);
+    assert_eq!(bank.posted_interest_and_tax().0, 3_100 + 1_100 + 1_000);
     // A new value date replaces the old one. January is already posted, so the difference is posted
     // immediately.
     assert_eq!(value(&mut bank, 2, "2026-01-16"), Status::Created);
-    assert_eq!(bank.earned().0, 3_100 + 1_100 + 500);
+    assert_eq!(bank.posted_interest_and_tax().0, 3_100 + 1_100 + 500);
     // An erroneous January entry is reversed in February, as if it had never been made.
     let mut bank = start_bank(&["2026-01-11"]);
-    bank.pay(500_000);
+    bank.deposit_or_withdraw(500_000);
     bank.advance_to(day("2026-02-11"));
-    bank.pay(-500_000);
+    bank.deposit_or_withdraw(-500_000);
     assert_eq!(value(&mut bank, 3, "2026-01-11"), Status::Created);
     bank.advance_to(day("2026-03-01"));
     let plain = start_bank(&["2026-03-01"]);
-    assert_eq!((bank.earned(), bank.balance(SAVINGS)), (plain.earned(), plain.balance(SAVINGS)));
+    assert_eq!(
+        (bank.posted_interest_and_tax(), bank.balance(SAVINGS)),
+        (plain.posted_interest_and_tax(), plain.balance(SAVINGS))
+    );
     for (transfer, on, status) in
         [(9, "2026-02-20", Status::TransferNotFound), (1, "2025-12-31", Status::DateOutOfRange)]
     {
@@ -605,9 +613,12 @@ fn each_rejection_has_a_specific_status() {
     let mut bank = Bank::new();
     let plain = terms(PostingEvery::Quarter, Compounding::WhenPosted);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::ProductNotFound);
-    assert_eq!(bank.put(&DepositTerms { tiers: Vec::new(), ..plain.clone() }).name(), "tiers_must_rise");
-    assert_eq!(bank.put(&plain), Status::Created);
-    assert_eq!(bank.put(&plain), Status::Exists);
+    assert_eq!(
+        bank.put_product(&DepositTerms { tiers: Vec::new(), ..plain.clone() }).name(),
+        "tiers_must_rise"
+    );
+    assert_eq!(bank.put_product(&plain), Status::Created);
+    assert_eq!(bank.put_product(&plain), Status::Exists);
     assert_eq!(bank.close(), Status::DepositNotFound);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::Exists);
@@ -632,11 +643,11 @@ fn reversed_payment_is_not_charged() {
     ] {
         let mut bank = Bank::new();
         (bank.charges.payment, bank.charges.free_payments) = (Amount::new(50), 1);
-        bank.put(&DepositTerms { tiers: Vec::from([zero_tier()]), ..terms.clone() });
+        bank.put_product(&DepositTerms { tiers: Vec::from([zero_tier()]), ..terms.clone() });
         bank.open(day("2026-01-01"), false);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         let first = bank.transfers + 1;
-        (0..3).for_each(|_| bank.pay(-100));
+        (0..3).for_each(|_| bank.deposit_or_withdraw(-100));
         let mut bank = bank.restored();
         bank.advance_to(day(reversed_on));
         bank.reverse(first, -100);
@@ -651,16 +662,16 @@ fn reversed_payment_is_not_charged() {
 fn payment_fees_apply_from_the_product_change() {
     let savings = terms(PostingEvery::Month, Compounding::WhenPosted);
     let mut bank = Bank::new();
-    bank.put(&savings);
+    bank.put_product(&savings);
     bank.open(day("2026-01-01"), false);
-    bank.pay(1_000_000);
-    (0..3).for_each(|_| bank.pay(-100));
+    bank.deposit_or_withdraw(1_000_000);
+    (0..3).for_each(|_| bank.deposit_or_withdraw(-100));
     bank.charges.payment = Amount::new(50);
-    assert_eq!(bank.put(&savings), Status::Created);
-    (0..2).for_each(|_| bank.pay(-100));
-    let (before, earned) = (bank.balance(SAVINGS), bank.earned().0);
+    assert_eq!(bank.put_product(&savings), Status::Created);
+    (0..2).for_each(|_| bank.deposit_or_withdraw(-100));
+    let (before, earned) = (bank.balance(SAVINGS), bank.posted_interest_and_tax().0);
     bank.advance_to(day("2026-02-01"));
-    assert_eq!(bank.balance(SAVINGS), before + bank.earned().0 - earned - 2 * 50);
+    assert_eq!(bank.balance(SAVINGS), before + bank.posted_interest_and_tax().0 - earned - 2 * 50);
 }
 
 /// The in-memory cache of a day's payments is not part of the book's state.
@@ -669,12 +680,12 @@ fn restart_between_payments_does_not_change_state() {
     let run_scenario = |restarts: bool| {
         let mut bank = Bank::new();
         bank.dormant_after = 6;
-        bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted));
+        bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted));
         bank.open(day("2026-01-01"), false);
         for today in ["2026-01-02", "2026-01-03", "2026-02-05"] {
             bank.advance_to(day(today));
             for amount in [5_000, -300, 20, -20] {
-                bank.pay(amount);
+                bank.deposit_or_withdraw(amount);
                 if restarts {
                     bank = bank.restored();
                 }

@@ -14,20 +14,24 @@ use fen_book::{
     AccountId, Amount, Behaviour, Code, Command, CreateTransferStatus, Prefetch, Reply, Timestamp, Transfer,
     TransferId,
 };
-use world::{CASH, CNY, MICROLOAN, World, microloan, percent};
+use world::{CASH, CNY, LoanTestWorld, MICROLOAN, microloan, percent};
 
 const FUNDER: Role = Role::Funder0;
 
-fn world_with_funders(behaviour: Behaviour) -> World {
+fn world_with_funders(behaviour: Behaviour) -> LoanTestWorld {
     let funders = vec![Funder { id: 1, share: percent("50") }];
-    let mut fixture = World::new(&Product { funders, ..microloan() });
+    let mut fixture = LoanTestWorld::new(&Product { funders, ..microloan() });
     fixture.book.set_behaviour(behaviour);
     assert_eq!(fixture.lend("2018-09-11", 1_000_000), LoanStatus::Created);
     fixture
 }
 
 /// Posts a client transfer between two accounts and returns its status.
-fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u128) -> CreateTransferStatus {
+fn pay(
+    fixture: &mut LoanTestWorld,
+    (debit, credit): (AccountId, AccountId),
+    amount: u128,
+) -> CreateTransferStatus {
     fixture.next_id += 1;
     fixture.clock += 1;
     let transfer = Transfer {

@@ -19,16 +19,16 @@ use fen_book::loan::view::LoanState;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Accrual, Amortisation, Day, InterestMethod, LaterDraws, Percent, Period, PeriodUnit, Rate};
 use proptest::prelude::*;
-use world::{ANNA, World, date, microloan, opening, percent};
+use world::{ANNA, LoanTestWorld, date, microloan, opening, percent};
 
-fn world(product: &Product, behaviour: Behaviour) -> World {
-    let mut world = World::new(product);
+fn world(product: &Product, behaviour: Behaviour) -> LoanTestWorld {
+    let mut world = LoanTestWorld::new(product);
     world.book.set_behaviour(behaviour);
     world
 }
 
 /// A draw on a three-month loan whose draws are all spread over the whole term.
-fn whole_term(amount: u128, rate: Rate) -> LoanAction {
+fn whole_term_draw(amount: u128, rate: Rate) -> LoanAction {
     let terms = SpecifiedTerms {
         rate: Some(rate),
         periods: Some(3),
@@ -38,7 +38,7 @@ fn whole_term(amount: u128, rate: Rate) -> LoanAction {
     LoanAction::Disburse(Box::new(Opening { terms, ..opening(amount) }))
 }
 
-fn principal(world: &World) -> Vec<i128> {
+fn principal(world: &LoanTestWorld) -> Vec<i128> {
     world.view().rows.iter().map(|row| row.due.principal.get()).collect()
 }
 
@@ -49,11 +49,11 @@ fn later_draw_keeps_past_instalments_unchanged() {
     {
         let mut world = world(&microloan(), behaviour);
         let free = Rate::annual(Percent::ZERO);
-        assert_eq!(world.apply_action("2026-01-01", whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-01-01", whole_term_draw(90_000, free)), LoanStatus::Created);
         assert_eq!(world.day_end("2026-01-31"), LoanStatus::Created);
         assert_eq!(world.repay("2026-02-01", 30_000), LoanStatus::Created);
         assert_eq!(world.day_end("2026-02-14"), LoanStatus::Created);
-        assert_eq!(world.apply_action("2026-02-15", whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-02-15", whole_term_draw(90_000, free)), LoanStatus::Created);
         assert_eq!(principal(&world), expected, "{behaviour}");
         assert_eq!(world.view().standing.days_past_due, late, "{behaviour}");
     }
@@ -92,7 +92,7 @@ proptest! {
         let rate = Rate::annual(Percent::new(rate, 1).unwrap());
         let start = Day::parse("2026-01-01").unwrap();
         let on = start.plus_days(day).unwrap();
-        prop_assert_eq!(world.apply_action("2026-01-01", whole_term(first, rate)), LoanStatus::Created);
+        prop_assert_eq!(world.apply_action("2026-01-01", whole_term_draw(first, rate)), LoanStatus::Created);
         // Pay each instalment on its due date.
         for due in ["2026-02-01", "2026-03-01", "2026-04-01"] {
             if Day::parse(due).unwrap() <= on {
@@ -105,11 +105,11 @@ proptest! {
             }
         }
         world.day_end(&on.plus_days(-1).unwrap().to_string());
-        let due = |world: &World| -> Vec<_> {
+        let due = |world: &LoanTestWorld| -> Vec<_> {
             world.view().rows.iter().filter(|row| row.due_on <= on).map(|row| (row.due_on, row.due)).collect()
         };
         let before = due(&world);
-        prop_assert_eq!(world.apply_action(&on.to_string(), whole_term(second, rate)), LoanStatus::Created);
+        prop_assert_eq!(world.apply_action(&on.to_string(), whole_term_draw(second, rate)), LoanStatus::Created);
         prop_assert_eq!(due(&world), before);
         prop_assert_eq!(world.view().overdue.total().get(), 0, "a punctual borrower is not past due");
         let all = principal(&world).iter().sum::<i128>();
@@ -118,7 +118,7 @@ proptest! {
 }
 
 /// A loan disbursed in January, overdue since February and restructured in June.
-fn restructured(product: &Product, behaviour: Behaviour) -> World {
+fn world_with_restructured_loan(product: &Product, behaviour: Behaviour) -> LoanTestWorld {
     let mut world = world(product, behaviour);
     assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
     world.day_end("2026-05-31");
@@ -131,7 +131,7 @@ fn restructured(product: &Product, behaviour: Behaviour) -> World {
 }
 
 /// Pays the amount due on the first of each month through `last`, closing the previous day each time.
-fn pay_until(world: &mut World, last: &str) {
+fn pay_until(world: &mut LoanTestWorld, last: &str) {
     let mut due = Day::parse("2026-07-01").unwrap();
     while due.to_string().as_str() <= last {
         world.day_end(&due.plus_days(-1).unwrap().to_string());
@@ -152,9 +152,9 @@ fn draw_on_a_due_date_is_included_in_that_instalment() {
     let free = Rate::annual(Percent::ZERO);
     let principal_after_draw = |behaviour, on| {
         let mut world = world(&microloan(), behaviour);
-        assert_eq!(world.apply_action("2026-01-01", whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action("2026-01-01", whole_term_draw(90_000, free)), LoanStatus::Created);
         world.day_end(&Day::parse(on).unwrap().plus_days(-1).unwrap().to_string());
-        assert_eq!(world.apply_action(on, whole_term(90_000, free)), LoanStatus::Created);
+        assert_eq!(world.apply_action(on, whole_term_draw(90_000, free)), LoanStatus::Created);
         principal(&world)
     };
     assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-02-01"), [60_000, 60_000, 60_000]);
@@ -174,7 +174,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
         classes: fen_book::loan::classes::Classes { provision, ..microloan().classes },
         ..microloan()
     };
-    let mut world = restructured(&product, Behaviour::SECOND);
+    let mut world = world_with_restructured_loan(&product, Behaviour::SECOND);
     let standing = world.view().standing;
     assert_eq!(
         (standing.days_past_due, standing.class, standing.stage),
@@ -187,7 +187,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
     assert_eq!(world.view().standing.class, Class::Normal, "a year of on-time payments");
     assert_eq!(world.view().watched_until, None);
 
-    let old = restructured(&product, Behaviour::FIRST);
+    let old = world_with_restructured_loan(&product, Behaviour::FIRST);
     assert_eq!(
         old.view().standing.class,
         Class::Normal,
@@ -197,7 +197,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
 
 #[test]
 fn arrears_restart_observation_and_product_can_override_it() {
-    let mut world = restructured(&microloan(), Behaviour::SECOND);
+    let mut world = world_with_restructured_loan(&microloan(), Behaviour::SECOND);
     assert_eq!(world.view().watched_until, Day::parse("2027-06-01"));
     world.day_end("2026-07-10");
     let late = world.view().overdue.total().get().unsigned_abs();
@@ -207,7 +207,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
 
     // Since behaviour version 5, observation starts on the next repayment date and lasts at least through the
     // second one.
-    let mut world = restructured(&microloan(), Behaviour::FIFTH);
+    let mut world = world_with_restructured_loan(&microloan(), Behaviour::FIFTH);
     assert_eq!(world.view().watched_until, Day::parse("2027-07-01"));
     world.day_end("2026-07-10");
     assert_eq!(world.repay("2026-07-11", late), LoanStatus::Created);
@@ -222,7 +222,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
     assert_eq!(world.view().watched_until, Day::parse("2027-12-02"));
 
     let watch = Some(Watch { months: 0, ..Watch::default() });
-    let world = restructured(&Product { watch, ..microloan() }, Behaviour::SECOND);
+    let world = world_with_restructured_loan(&Product { watch, ..microloan() }, Behaviour::SECOND);
     assert_eq!(world.view().standing.class, Class::Normal);
 }
 
@@ -360,7 +360,7 @@ fn prepay(amount: Money) -> LoanAction {
 }
 
 /// Returns Anna's net worth: her account balance plus any overpayment on the loan, minus the payoff amount.
-fn net_worth(world: &World) -> i128 {
+fn net_worth(world: &LoanTestWorld) -> i128 {
     let view = world.view();
     view.overpaid.get() - view.payoff.get() - world.debit_balance(ANNA)
 }

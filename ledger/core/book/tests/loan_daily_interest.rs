@@ -3,7 +3,7 @@
 //! behaviour versions keep their amounts. For randomized scenarios, see
 //! `ledger/testing/model/accountant/by_day.py`.
 
-use crate::world::{World, date, microloan, percent};
+use crate::world::{LoanTestWorld, date, microloan, percent};
 use fen_book::loan::contract::{InterestOn, Prepayment};
 use fen_book::loan::order::{LoanAction, Reschedule};
 use fen_book::loan::product::{Product, SpecifiedTerms};
@@ -11,7 +11,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, Behaviour};
 use fen_terms::Amortisation;
 
-fn bullet(interest_on: InterestOn) -> Product {
+fn bullet_loan_product(interest_on: InterestOn) -> Product {
     let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
     Product { terms, interest_on, ..microloan() }
 }
@@ -20,7 +20,7 @@ fn bullet(interest_on: InterestOn) -> Product {
 /// current and the previous behaviour version.
 fn payoffs(product: &Product, operations: &[LoanAction], through: &str) -> [i128; 2] {
     [Behaviour::FIFTH, Behaviour::FOURTH].map(|behaviour| {
-        let mut world = World::new(product);
+        let mut world = LoanTestWorld::new(product);
         world.book.set_behaviour(behaviour);
         assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
         world.day_end("2026-01-10");
@@ -44,7 +44,7 @@ fn prepay(amount: u128) -> LoanAction {
 /// day for 141 days.
 #[test]
 fn partly_repaid_bullet_accrues_on_the_remainder() {
-    let payoffs = payoffs(&bullet(InterestOn::Balance), &[repay(405_000)], "2026-05-31");
+    let payoffs = payoffs(&bullet_loan_product(InterestOn::Balance), &[repay(405_000)], "2026-05-31");
     assert_eq!(payoffs, [642_300, 670_500]);
 }
 
@@ -52,20 +52,26 @@ fn partly_repaid_bullet_accrues_on_the_remainder() {
 #[test]
 fn bullet_rate_change_applies_from_its_date() {
     let doubled = LoanAction::Reschedule(Reschedule { rate: Some(percent("0.1")), ..Reschedule::default() });
-    assert_eq!(payoffs(&bullet(InterestOn::Schedule), &[doubled], "2026-05-31"), [1_146_000, 1_151_000]);
+    assert_eq!(
+        payoffs(&bullet_loan_product(InterestOn::Schedule), &[doubled], "2026-05-31"),
+        [1_146_000, 1_151_000]
+    );
 }
 
 #[test]
 fn extended_bullet_accrues_until_the_new_due_date() {
     let shift = Some((date("2026-06-01"), date("2026-06-11")));
     let later = LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
-    assert_eq!(payoffs(&bullet(InterestOn::Schedule), &[later], "2026-06-10"), [1_080_500, 1_075_500]);
+    assert_eq!(
+        payoffs(&bullet_loan_product(InterestOn::Schedule), &[later], "2026-06-10"),
+        [1_080_500, 1_075_500]
+    );
 }
 
 /// 755.00 of interest, then ten days at 1.5 times the rate.
 #[test]
 fn full_penalty_rate_applies_after_the_last_instalment() {
-    assert_eq!(payoffs(&bullet(InterestOn::Balance), &[], "2026-06-10"), [1_083_000, 1_078_000]);
+    assert_eq!(payoffs(&bullet_loan_product(InterestOn::Balance), &[], "2026-06-10"), [1_083_000, 1_078_000]);
 }
 
 /// After twenty days, 100.00 of interest has accrued, of which 30.00 was paid.

@@ -114,7 +114,7 @@ fn event() -> impl Strategy<Value = (i64, EventKind)> {
     (0_i64..300, kind)
 }
 
-fn check(state: &LoanLifecycle<'_>, paid_in: Money) {
+fn assert_loan_invariants(state: &LoanLifecycle<'_>, paid_in: Money) {
     for row in &state.rows {
         for component in Component::ALL {
             assert!(
@@ -136,12 +136,12 @@ fn check(state: &LoanLifecycle<'_>, paid_in: Money) {
 }
 
 /// Returns the number of cases to run: `PROPTEST_CASES` if set, otherwise a small default.
-fn cases() -> u32 {
+fn proptest_case_count() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(40)
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: proptest_case_count(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn rows_stay_consistent_under_random_events(contract in contract(), generated in prop::collection::vec(event(), 1..9)) {
@@ -167,7 +167,7 @@ proptest! {
             });
             let paid_in = paid_in.sum();
             for as_of in [300, 330, 500] {
-                check(&LoanLifecycle::fold(&contract, &events, day(as_of)).unwrap(), paid_in);
+                assert_loan_invariants(&LoanLifecycle::fold(&contract, &events, day(as_of)).unwrap(), paid_in);
             }
         }
     }

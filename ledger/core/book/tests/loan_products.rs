@@ -15,12 +15,12 @@ use fen_terms::{Day, DayCount, Percent, Rate, RateBasis};
 use num_rational::BigRational;
 use proptest::prelude::*;
 use std::sync::Arc;
-use world::{World, microloan, opening, percent};
+use world::{LoanTestWorld, microloan, opening, percent};
 
 fn lend(product: &Product, rate: Rate) -> LoanStatus {
     let mut opening = opening(100_000);
     opening.terms.rate = Some(rate);
-    World::new(product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)))
+    LoanTestWorld::new(product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)))
 }
 
 fn product_with_band(min: &str, max: &str, rate_per: Option<RateBasis>) -> Product {
@@ -58,7 +58,8 @@ fn instalment_count_must_be_within_the_product_band() {
     ] {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(periods);
-        let actual = World::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
+        let actual =
+            LoanTestWorld::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
         assert_eq!(actual, status, "{periods} instalments");
     }
 }
@@ -75,7 +76,7 @@ fn loan_with_extra_features_is_expanded() {
     ] {
         let mut opening = opening(100_000);
         opening.terms.periods = Some(6);
-        let mut world = World::new(&product);
+        let mut world = LoanTestWorld::new(&product);
         assert_eq!(
             world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))),
             LoanStatus::Created
@@ -95,7 +96,8 @@ fn loan_cannot_override_a_fixed_instalment_count() {
     ] {
         let mut opening = opening(100_000);
         opening.terms.periods = periods;
-        let actual = World::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
+        let actual =
+            LoanTestWorld::new(&product).apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening)));
         assert_eq!(actual, status, "{periods:?} instalments");
     }
 }
@@ -120,17 +122,17 @@ fn fixed_rate_must_be_within_the_band_on_the_same_basis() {
     assert_eq!(with_max("17.99").first_contradiction(), Some(ProductStatus::RateOutsideBand));
 }
 
-fn bytes(product: &Product) -> Vec<u8> {
+fn encode_put_product(product: &Product) -> Vec<u8> {
     LoanCommand::PutProduct(Box::new(product.clone())).encode()
 }
 
 #[test]
 fn product_without_newer_fields_encodes_as_in_first_release() {
-    let plain = bytes(&product_with_band("4", "24", None));
+    let plain = encode_put_product(&product_with_band("4", "24", None));
     assert_eq!(plain.last(), Some(&0), "the last field in the first release is collects_in_full");
     let in_full = Product { collects_in_full: true, ..product_with_band("4", "24", None) };
-    assert_eq!(bytes(&in_full).last(), Some(&1));
-    let with_basis = bytes(&product_with_band("4", "24", Some(RateBasis::Annual)));
+    assert_eq!(encode_put_product(&in_full).last(), Some(&1));
+    let with_basis = encode_put_product(&product_with_band("4", "24", Some(RateBasis::Annual)));
     assert_eq!(with_basis[..plain.len() - 1], plain[..plain.len() - 1]);
     assert_eq!(
         with_basis[plain.len() - 1..],

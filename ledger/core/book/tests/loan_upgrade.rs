@@ -1,8 +1,8 @@
 //! Loans that exist when behaviour version 6 takes effect: earlier events keep their results, new events
-//! follow the corrected rules, and the differences are reported. `World` restores a checkpoint and audits it
+//! follow the corrected rules, and the differences are reported. `LoanTestWorld` restores a checkpoint and audits it
 //! after every command.
 
-use crate::world::{World, date, microloan};
+use crate::world::{LoanTestWorld, date, microloan};
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
 use fen_book::loan::findings::LoanFinding;
@@ -11,8 +11,8 @@ use fen_book::loan::status::LoanStatus;
 
 /// Returns 10,000.00 at 0.05 % a day, of whose five instalments none was paid, on 20 July. Its interest is
 /// 155 + 112 + 93 + 60 + 31 = 451.00, and its penalties are 1.50 x (155 + 127 + 96 + 66 + 35) = 718.50.
-fn non_accrual() -> World {
-    let mut world = World::new(&microloan());
+fn world_with_non_accrual_loan() -> LoanTestWorld {
+    let mut world = LoanTestWorld::new(&microloan());
     world.book.set_behaviour(Behaviour::FIFTH);
     assert_eq!(world.lend("2026-01-15", 1_000_000), LoanStatus::Created);
     world.day_end("2026-07-19");
@@ -20,13 +20,13 @@ fn non_accrual() -> World {
     world
 }
 
-fn findings(world: &World) -> Vec<LoanFinding> {
-    world.book.loans().findings(world.book.accounts(), 0, u32::MAX)
+fn findings(world: &LoanTestWorld) -> Vec<LoanFinding> {
+    world.book.loans().review_loans(world.book.accounts(), 0, u32::MAX)
 }
 
 #[test]
 fn earlier_write_off_keeps_its_result_and_is_reported_until_it_is_redone() {
-    let mut world = non_accrual();
+    let mut world = world_with_non_accrual_loan();
     assert_eq!(findings(&world), []);
     assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);
     let event_id = world.next_id;
@@ -57,7 +57,7 @@ fn each_event_of_a_loan_follows_its_own_version() {
     let restructure =
         LoanAction::Reschedule(Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() });
     for (behaviour, suspense) in [(Behaviour::FIFTH, 0), (Behaviour::SIXTH, -116_950)] {
-        let mut world = non_accrual();
+        let mut world = world_with_non_accrual_loan();
         world.book.set_behaviour(behaviour);
         assert_eq!(world.apply_action("2026-07-20", restructure.clone()), LoanStatus::Created);
         world.book.set_behaviour(Behaviour::SIXTH);

@@ -25,7 +25,7 @@ const DOLLAR: LedgerCode = LedgerCode::new(840);
 const BANK: AccountId = AccountId::new(1);
 const BANK_DOLLARS: AccountId = AccountId::new(2);
 const ANNA: AccountId = AccountId::new(7 << 64 | 1);
-const DOLLARS: AccountId = AccountId::new(7 << 64 | 2);
+const ANNA_DOLLAR_ACCOUNT: AccountId = AccountId::new(7 << 64 | 2);
 const FRIEND: AccountId = AccountId::new(8 << 64 | 1);
 const SHOP: AccountId = AccountId::new(9 << 64 | 1);
 
@@ -52,7 +52,7 @@ impl TestBank {
             account(BANK, YUAN, AccountFlags::NONE),
             account(BANK_DOLLARS, DOLLAR, AccountFlags::NONE),
             account(ANNA, YUAN, no_overdraft),
-            account(DOLLARS, DOLLAR, no_overdraft),
+            account(ANNA_DOLLAR_ACCOUNT, DOLLAR, no_overdraft),
             account(FRIEND, YUAN, no_overdraft),
             account(SHOP, YUAN, no_overdraft),
         ]));
@@ -65,7 +65,10 @@ impl TestBank {
             assert_eq!(bank.pay(account, BANK, 100_000), "created");
         }
         bank.close_through("2026-02-04");
-        assert_eq!([bank.pay(BANK, ANNA, 100_000), bank.pay(BANK_DOLLARS, DOLLARS, 100_000)], ["created"; 2]);
+        assert_eq!(
+            [bank.pay(BANK, ANNA, 100_000), bank.pay(BANK_DOLLARS, ANNA_DOLLAR_ACCOUNT, 100_000)],
+            ["created"; 2]
+        );
         bank
     }
 
@@ -79,13 +82,13 @@ impl TestBank {
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
     }
 
-    fn id(&mut self) -> u128 {
+    fn next_id(&mut self) -> u128 {
         self.last_id += 1;
         self.last_id
     }
 
     fn lend(&mut self, loan_id: u128, on: &str, action: LoanAction) -> &'static str {
-        let (id, effective_on) = (self.id(), BusinessDate::new(day(on).number()));
+        let (id, effective_on) = (self.next_id(), BusinessDate::new(day(on).number()));
         let order = LoanOrder { id, loan_id, effective_on, act: action };
         let command = LoanCommand::Orders(vec![order]).encode();
         let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command)) else {
@@ -109,7 +112,7 @@ impl TestBank {
     fn transfer(&mut self, from: AccountId, to: AccountId, amount: u128) -> Transfer {
         let account = self.book.account(from).unwrap();
         Transfer {
-            id: TransferId::new(self.id()),
+            id: TransferId::new(self.next_id()),
             debit_account_id: from,
             credit_account_id: to,
             amount: Amount::new(amount),
@@ -124,7 +127,7 @@ impl TestBank {
         self.send(&[transfer])[0]
     }
 
-    fn agree(&mut self, account_id: AccountId, action: AgreementAction) -> &'static str {
+    fn apply_agreement_action(&mut self, account_id: AccountId, action: AgreementAction) -> &'static str {
         let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]).encode();
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command)) else {
@@ -133,13 +136,21 @@ impl TestBank {
         outcomes[0].status.name()
     }
 
-    fn claim(&mut self, debtor: AccountId, receivable_id: u128, action: ReceivableAction) -> &'static str {
-        self.agree(debtor, AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action }))
+    fn apply_receivable_action(
+        &mut self,
+        debtor: AccountId,
+        receivable_id: u128,
+        action: ReceivableAction,
+    ) -> &'static str {
+        self.apply_agreement_action(
+            debtor,
+            AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action }),
+        )
     }
 
     fn confirm(&mut self, debtor: AccountId, supplier: AccountId, id: u128, amount: u128) -> &'static str {
         let (amount, due_on, late) = (Amount::new(amount), day("2026-02-10"), LateTerms::default());
-        self.claim(
+        self.apply_receivable_action(
             debtor,
             id,
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere: false, late },
@@ -166,7 +177,7 @@ impl TestBank {
     }
 }
 
-fn record(state: CustomerState, day_max: Option<u128>) -> AgreementAction {
+fn set_customer_action(state: CustomerState, day_max: Option<u128>) -> AgreementAction {
     AgreementAction::SetCustomer(Box::new(CustomerRecord {
         state,
         level: 0,
@@ -189,9 +200,9 @@ fn restrictions() -> [(AgreementAction, &'static str); 5] {
     let rule = SpendingRule { payees: vec![SHOP], ..SpendingRule::default() };
     [
         (hold(Amount::MAX), "exceeds_holds"),
-        (record(CustomerState::Blocked, None), "customer_may_not_pay"),
-        (record(CustomerState::Deceased, None), "customer_may_not_pay"),
-        (record(CustomerState::Active, Some(99)), "exceeds_customer_day_max"),
+        (set_customer_action(CustomerState::Blocked, None), "customer_may_not_pay"),
+        (set_customer_action(CustomerState::Deceased, None), "customer_may_not_pay"),
+        (set_customer_action(CustomerState::Active, Some(99)), "exceeds_customer_day_max"),
         (AgreementAction::SetRule(Box::new(rule)), "payee_not_allowed"),
     ]
 }
@@ -204,7 +215,7 @@ fn restricted_customer_can_repay_only_own_amount_due() {
         let due = due.rows.iter().filter(|row| row.due_on <= day("2026-02-05"));
         let due = due.map(|row| row.outstanding().total().to_amount().get()).sum::<u128>();
         assert!((20_000..25_000).contains(&due), "one of five instalments: {due}");
-        assert_eq!(bank.agree(ANNA, restriction), "created");
+        assert_eq!(bank.apply_agreement_action(ANNA, restriction), "created");
         assert_eq!(bank.pay(ANNA, FRIEND, 100), expected_status);
         assert_eq!(
             bank.repay(1, 100),
@@ -220,7 +231,10 @@ fn restricted_customer_can_repay_only_own_amount_due() {
 #[test]
 fn advance_repayment_counts_as_spending_until_reversed() {
     let mut bank = TestBank::new();
-    assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(10_000))), "created");
+    assert_eq!(
+        bank.apply_agreement_action(ANNA, set_customer_action(CustomerState::Active, Some(10_000))),
+        "created"
+    );
     assert_eq!(bank.repay(1, 10_000), "created");
     let event_id = bank.last_id;
     assert_eq!(bank.pay(ANNA, SHOP, 1), "exceeds_customer_day_max");
@@ -235,18 +249,18 @@ fn advance_repayment_counts_as_spending_until_reversed() {
 fn rule_allows_repayments_by_loan_account_code() {
     let mut bank = TestBank::new();
     let rule = SpendingRule { payee_codes: vec![Code::new(9_000)], ..SpendingRule::default() };
-    assert_eq!(bank.agree(ANNA, AgreementAction::SetRule(Box::new(rule))), "created");
+    assert_eq!(bank.apply_agreement_action(ANNA, AgreementAction::SetRule(Box::new(rule))), "created");
     assert_eq!([bank.repay(2, 50_000), bank.pay(ANNA, SHOP, 1)], ["created", "payee_not_allowed"]);
 }
 
 #[test]
 fn rejected_repayment_burns_its_id() {
     let mut bank = TestBank::new();
-    assert_eq!(bank.agree(ANNA, hold(Amount::MAX)), "created");
+    assert_eq!(bank.apply_agreement_action(ANNA, hold(Amount::MAX)), "created");
     assert_eq!(bank.repay(1, 100), "exceeds_holds");
     bank.last_id -= 1;
     let release = AgreementAction::Release { reference: 5, left: Amount::ZERO, by: None };
-    assert_eq!(bank.agree(ANNA, release), "created");
+    assert_eq!(bank.apply_agreement_action(ANNA, release), "created");
     assert_eq!(bank.repay(1, 100), "id_already_failed");
     assert_eq!(bank.repay(1, 100), "created");
 }
@@ -256,7 +270,7 @@ fn restricted_customer_pays_existing_claims_but_confirms_none() {
     for (restriction, expected_status) in restrictions() {
         let mut bank = TestBank::new();
         assert_eq!(bank.confirm(ANNA, FRIEND, 50, 1_000), "created");
-        assert_eq!(bank.agree(ANNA, restriction), "created");
+        assert_eq!(bank.apply_agreement_action(ANNA, restriction), "created");
         assert_eq!(bank.confirm(ANNA, FRIEND, 51, 100), expected_status);
         bank.close_through("2026-02-10");
         assert_eq!(bank.balance(ANNA), 99_000, "{expected_status}");
@@ -266,7 +280,10 @@ fn restricted_customer_pays_existing_claims_but_confirms_none() {
 #[test]
 fn confirmed_claim_counts_as_spending_on_its_confirmation_date() {
     let mut bank = TestBank::new();
-    assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(10_000))), "created");
+    assert_eq!(
+        bank.apply_agreement_action(ANNA, set_customer_action(CustomerState::Active, Some(10_000))),
+        "created"
+    );
     assert_eq!(
         [bank.confirm(ANNA, FRIEND, 50, 10_000), bank.confirm(ANNA, FRIEND, 51, 1)],
         ["created", "exceeds_customer_day_max"]
@@ -280,7 +297,7 @@ fn confirmed_claim_counts_as_spending_on_its_confirmation_date() {
 #[test]
 fn hold_that_predates_a_claim_blocks_its_payment_until_released() {
     let mut bank = TestBank::new();
-    assert_eq!(bank.agree(ANNA, hold(Amount::new(90_000))), "created");
+    assert_eq!(bank.apply_agreement_action(ANNA, hold(Amount::new(90_000))), "created");
     assert_eq!(
         [bank.confirm(ANNA, FRIEND, 50, 10_001), bank.confirm(ANNA, FRIEND, 50, 10_000)],
         ["exceeds_holds", "created"]
@@ -290,7 +307,7 @@ fn hold_that_predates_a_claim_blocks_its_payment_until_released() {
     bank.close_through("2026-02-10");
     assert_eq!(bank.balance(ANNA), 90_000);
     let release = AgreementAction::Release { reference: 5, left: Amount::ZERO, by: None };
-    assert_eq!(bank.agree(ANNA, release), "created");
+    assert_eq!(bank.apply_agreement_action(ANNA, release), "created");
     bank.close_through("2026-02-11");
     assert_eq!(bank.balance(ANNA), 86_000);
 }
@@ -301,42 +318,61 @@ fn blocked_customer_cannot_assign_claims() {
         let mut bank = TestBank::new();
         assert_eq!(bank.confirm(SHOP, ANNA, 50, 1_000), "created");
         let assignment = |bank: &mut TestBank, from, to| {
-            let (id, amount) = (bank.id(), Amount::new(100));
+            let (id, amount) = (bank.next_id(), Amount::new(100));
             Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false }
         };
         let sold = assignment(&mut bank, ANNA, BANK);
         let price = Amount::new(90);
-        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: sold, price }), "created");
-        let bought = assignment(&mut bank, BANK, ANNA);
-        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: bought, price }), "created");
-        assert_eq!(bank.agree(ANNA, restriction), "created");
-        let part = assignment(&mut bank, ANNA, FRIEND);
-        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Pass(part)), expected_status);
         assert_eq!(
-            bank.claim(SHOP, 50, ReceivableAction::Sell { passing: part, price: Amount::new(1) }),
+            bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: sold, price }),
+            "created"
+        );
+        let bought = assignment(&mut bank, BANK, ANNA);
+        assert_eq!(
+            bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: bought, price }),
+            "created"
+        );
+        assert_eq!(bank.apply_agreement_action(ANNA, restriction), "created");
+        let part = assignment(&mut bank, ANNA, FRIEND);
+        assert_eq!(bank.apply_receivable_action(SHOP, 50, ReceivableAction::Pass(part)), expected_status);
+        assert_eq!(
+            bank.apply_receivable_action(
+                SHOP,
+                50,
+                ReceivableAction::Sell { passing: part, price: Amount::new(1) }
+            ),
             expected_status
         );
         // The bank reverses the sale of the part that she bought from it.
         let id = reversal_id(TransferId::new(bought.id)).get();
         let reversal = Passing { id, from: ANNA, to: BANK, ..bought };
-        assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: reversal, price }), "created");
+        assert_eq!(
+            bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: reversal, price }),
+            "created"
+        );
     }
 }
 
 #[test]
 fn customer_state_applies_to_accounts_outside_the_record() {
     let mut bank = TestBank::new();
-    assert_eq!(bank.agree(ANNA, record(CustomerState::Blocked, Some(1))), "created");
+    assert_eq!(
+        bank.apply_agreement_action(ANNA, set_customer_action(CustomerState::Blocked, Some(1))),
+        "created"
+    );
     let mut bank = bank.restored();
-    let payment = bank.transfer(DOLLARS, BANK_DOLLARS, 5);
+    let payment = bank.transfer(ANNA_DOLLAR_ACCOUNT, BANK_DOLLARS, 5);
     assert_eq!(bank.send(&[payment]), ["customer_may_not_pay"]);
-    assert_eq!(bank.pay(BANK_DOLLARS, DOLLARS, 5), "created", "incoming payments are allowed");
+    assert_eq!(bank.pay(BANK_DOLLARS, ANNA_DOLLAR_ACCOUNT, 5), "created", "incoming payments are allowed");
     let payment = bank.last_id;
-    let reversal = bank.transfer(DOLLARS, BANK_DOLLARS, 5);
+    let reversal = bank.transfer(ANNA_DOLLAR_ACCOUNT, BANK_DOLLARS, 5);
     let reversal = Transfer { id: reversal_id(TransferId::new(payment)), user_data_128: payment, ..reversal };
     assert_eq!(bank.send(&[reversal]), ["created"], "the bank can reverse its own payment");
-    assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(1))), "created");
-    assert_eq!(bank.pay(DOLLARS, BANK_DOLLARS, 5), "created", "the limit applies only to yuan");
+    assert_eq!(
+        bank.apply_agreement_action(ANNA, set_customer_action(CustomerState::Active, Some(1))),
+        "created"
+    );
+    assert_eq!(bank.pay(ANNA_DOLLAR_ACCOUNT, BANK_DOLLARS, 5), "created", "the limit applies only to yuan");
 }
 
 #[test]
@@ -367,7 +403,7 @@ fn unposted_payment_cannot_be_reversed() {
 fn atomic_operation_is_reversed_only_as_a_whole() {
     let mut bank = TestBank::new();
     let first = bank.transfer(ANNA, BANK, 700);
-    let second = bank.transfer(BANK_DOLLARS, DOLLARS, 100);
+    let second = bank.transfer(BANK_DOLLARS, ANNA_DOLLAR_ACCOUNT, 100);
     let leg = |leg: Transfer, flags| Transfer {
         code: Code::new(EXCHANGE_CODE),
         user_data_128: first.id.get(),
@@ -391,12 +427,15 @@ fn atomic_operation_is_reversed_only_as_a_whole() {
     assert_eq!(bank.send(&both), ["takes_back_a_part"; 2], "both legs, but not linked");
     let chain = [reversal(&legs[1], TransferFlags::LINKED), reversal(&legs[0], TransferFlags::NONE)];
     assert_eq!(bank.send(&chain), ["created"; 2]);
-    assert_eq!((bank.balance(ANNA), bank.balance(DOLLARS)), (100_000, 100_000));
+    assert_eq!((bank.balance(ANNA), bank.balance(ANNA_DOLLAR_ACCOUNT)), (100_000, 100_000));
 
     assert_eq!(bank.confirm(SHOP, ANNA, 50, 1_000), "created");
-    let (id, amount, price) = (bank.id(), Amount::new(1_000), Amount::new(900));
+    let (id, amount, price) = (bank.next_id(), Amount::new(1_000), Amount::new(900));
     let assignment = Passing { id, from: ANNA, to: BANK, amount, with_recourse: false, is_elsewhere: false };
-    assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }), "created");
+    assert_eq!(
+        bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }),
+        "created"
+    );
     let payment_leg = bank.transfer(ANNA, BANK, 900);
     let id = reversal_id(TransferId::new(id));
     assert_eq!(
@@ -404,6 +443,9 @@ fn atomic_operation_is_reversed_only_as_a_whole() {
         ["takes_back_a_part"]
     );
     let assignment = Passing { id: id.get(), from: BANK, to: ANNA, ..assignment };
-    assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }), "created");
+    assert_eq!(
+        bank.apply_receivable_action(SHOP, 50, ReceivableAction::Sell { passing: assignment, price }),
+        "created"
+    );
     assert_eq!(bank.balance(ANNA), 100_000);
 }

@@ -132,11 +132,11 @@ impl Scenario {
                 let id: u128 = tokens[1].parse().unwrap();
                 self.events.retain(|event| event.id != id);
             }
-            on => self.event(day(on), &tokens[1..]),
+            on => self.parse_and_add_event(day(on), &tokens[1..]),
         }
     }
 
-    fn event(&mut self, on: Day, tokens: &[&str]) {
+    fn parse_and_add_event(&mut self, on: Day, tokens: &[&str]) {
         let params = fields(tokens);
         let kind = match tokens[0] {
             "disburse" => EventKind::Disburse { amount: money(tokens[1]) },
@@ -187,7 +187,8 @@ impl Scenario {
         let mut table = String::new();
         for (index, row) in life.rows.iter().enumerate() {
             let due = row.due;
-            let columns = [due.principal, due.interest, due.fees, due.penalties].map(cents).join(" ");
+            let columns =
+                [due.principal, due.interest, due.fees, due.penalties].map(format_two_decimals).join(" ");
             let totals = [
                 due.total(),
                 row.paid.total(),
@@ -195,14 +196,14 @@ impl Scenario {
                 row.paid_late.total(),
                 row.outstanding().total(),
             ];
-            let totals = totals.map(cents).join(" ");
+            let totals = totals.map(format_two_decimals).join(" ");
             writeln!(table, "{} {} {columns} | {totals}", index + 1, row.due_on).unwrap();
         }
         table
     }
 }
 
-fn cents(money: Money) -> String {
+fn format_two_decimals(money: Money) -> String {
     format!("{}.{:02}", money.get() / 100, money.get() % 100)
 }
 
@@ -210,7 +211,11 @@ fn cents(money: Money) -> String {
 fn normalize_row(row: &str) -> String {
     let tokens = row.split_whitespace().enumerate();
     let tokens: Vec<String> = tokens
-        .map(|(index, token)| if index < 2 || token == "|" { token.into() } else { cents(money(token)) })
+        .map(
+            |(index, token)| {
+                if index < 2 || token == "|" { token.into() } else { format_two_decimals(money(token)) }
+            },
+        )
         .collect();
     tokens.join(" ") + "\n"
 }

@@ -66,7 +66,7 @@ impl Bank {
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
     }
 
-    fn agree(&mut self, action: AgreementAction) -> Status {
+    fn apply_agreement_action(&mut self, action: AgreementAction) -> Status {
         let order = AgreementOrder { account_id: FUND, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
@@ -76,8 +76,8 @@ impl Bank {
         outcomes[0].status
     }
 
-    fn rule(&mut self, rule: SpendingRule) -> Status {
-        self.agree(AgreementAction::SetRule(Box::new(rule)))
+    fn set_spending_rule(&mut self, rule: SpendingRule) -> Status {
+        self.apply_agreement_action(AgreementAction::SetRule(Box::new(rule)))
     }
 
     fn send(&mut self, transfers: &[Transfer]) -> Vec<Paid> {
@@ -139,8 +139,8 @@ fn special_fund_pays_listed_payees_and_returns_the_remainder() {
         rest_to: Some(BANK),
         ..SpendingRule::default()
     };
-    assert_eq!(bank.rule(fund.clone()), Status::Created);
-    assert_eq!(bank.rule(fund), Status::Exists);
+    assert_eq!(bank.set_spending_rule(fund.clone()), Status::Created);
+    assert_eq!(bank.set_spending_rule(fund), Status::Exists);
     assert_eq!(bank.pay(FUND, CASINO, 1), Paid::PayeeNotAllowed);
     assert_eq!(bank.pay(FUND, SUPPLIER, 40_001), Paid::ExceedsPaymentMax);
     assert_eq!(bank.pay(FUND, SUPPLIER, 40_000), Paid::Created);
@@ -156,9 +156,9 @@ fn special_fund_pays_listed_payees_and_returns_the_remainder() {
     assert_eq!((bank.balance(FUND), bank.balance(STAFF)), (0, 30_000), "the remainder was returned");
     assert_eq!(bank.pay(BANK, FUND, 5), Paid::Created);
     assert_eq!(bank.pay(FUND, STAFF, 5), Paid::OutsideDatesOfRule);
-    assert_eq!(bank.agree(AgreementAction::EndRule), Status::Created);
+    assert_eq!(bank.apply_agreement_action(AgreementAction::EndRule), Status::Created);
     assert_eq!(bank.pay(FUND, CASINO, 5), Paid::Created);
-    assert_eq!(bank.agree(AgreementAction::EndRule), Status::RuleNotFound);
+    assert_eq!(bank.apply_agreement_action(AgreementAction::EndRule), Status::RuleNotFound);
 }
 
 #[test]
@@ -167,18 +167,18 @@ fn held_funds_join_the_remainder_only_after_release() {
         let mut bank = Bank::of(version);
         let until = Some(day("2026-12-31"));
         let rule = SpendingRule { until, rest_to: Some(BANK), ..SpendingRule::default() };
-        assert_eq!(bank.rule(rule), Status::Created);
+        assert_eq!(bank.set_spending_rule(rule), Status::Created);
         let hold = AgreementAction::Hold { reference: 5, amount: Amount::new(60_000), released_by: vec![] };
-        assert_eq!(bank.agree(hold), Status::Created);
+        assert_eq!(bank.apply_agreement_action(hold), Status::Created);
         bank.close_through(day("2026-12-31"));
         assert_eq!(bank.balance(FUND), remaining);
         let mut bank = bank.restored();
         bank.close_through(day("2027-01-05"));
         assert_eq!(bank.balance(FUND), remaining);
-        assert_eq!(bank.agree(release(5, 20_000, None)), Status::Created);
+        assert_eq!(bank.apply_agreement_action(release(5, 20_000, None)), Status::Created);
         bank.close_through(day("2027-01-06"));
         assert_eq!(bank.balance(FUND), remaining.min(20_000));
-        assert_eq!(bank.agree(release(5, 0, None)), Status::Created);
+        assert_eq!(bank.apply_agreement_action(release(5, 0, None)), Status::Created);
         bank.close_through(day("2027-01-07"));
         assert_eq!(bank.balance(FUND), 0);
         assert_eq!(bank.pay(BANK, FUND, 5), Paid::Created);
@@ -195,7 +195,7 @@ fn reservations_and_chains_count_as_spending_until_released() {
         payments_max: Some(3),
         ..SpendingRule::default()
     };
-    assert_eq!(bank.rule(card), Status::Created);
+    assert_eq!(bank.set_spending_rule(card), Status::Created);
     let chain = [
         bank.transfer(FUND, STAFF, 600, TransferFlags::LINKED),
         bank.transfer(FUND, STAFF, 401, TransferFlags::NONE),
@@ -225,21 +225,25 @@ fn hold_blocks_debits_but_not_credits() {
     let mut bank = Bank::new();
     let hold =
         |amount| AgreementAction::Hold { reference: 5, amount: Amount::new(amount), released_by: Vec::new() };
-    assert_eq!(bank.agree(hold(99_000)), Status::Created);
-    assert_eq!(bank.agree(hold(99_000)), Status::Exists);
-    assert_eq!(bank.agree(hold(1)), Status::ExistsWithDifferentAmount);
+    assert_eq!(bank.apply_agreement_action(hold(99_000)), Status::Created);
+    assert_eq!(bank.apply_agreement_action(hold(99_000)), Status::Exists);
+    assert_eq!(bank.apply_agreement_action(hold(1)), Status::ExistsWithDifferentAmount);
     assert_eq!(bank.pay(FUND, STAFF, 1_001), Paid::ExceedsHolds);
     assert_eq!(bank.pay(FUND, STAFF, 1_000), Paid::Created);
     assert_eq!(
-        bank.agree(AgreementAction::Hold { reference: 6, amount: Amount::MAX, released_by: Vec::new() }),
+        bank.apply_agreement_action(AgreementAction::Hold {
+            reference: 6,
+            amount: Amount::MAX,
+            released_by: Vec::new()
+        }),
         Status::Created
     );
     assert_eq!(bank.pay(BANK, FUND, 500), Paid::Created);
     assert_eq!(bank.pay(FUND, STAFF, 1), Paid::ExceedsHolds, "the entire account is on hold");
     for reference in [5, 6] {
-        assert_eq!(bank.agree(release(reference, 0, None)), Status::Created);
+        assert_eq!(bank.apply_agreement_action(release(reference, 0, None)), Status::Created);
     }
-    assert_eq!(bank.agree(release(5, 0, None)), Status::HoldNotFound);
+    assert_eq!(bank.apply_agreement_action(release(5, 0, None)), Status::HoldNotFound);
     assert_eq!(bank.pay(FUND, STAFF, 99_500), Paid::Created);
     let slot = bank.book.accounts().slot_of(FUND).unwrap();
     assert_eq!(bank.book.purposes().get(slot), None, "no restrictions remain on the account");
@@ -255,21 +259,28 @@ fn joint_hold_needs_matching_approvals() {
     let (tenant, landlord) = (Some(STAFF), Some(SUPPLIER));
     let released_by = vec![STAFF, SUPPLIER];
     let hold = AgreementAction::Hold { reference: 5, amount: Amount::new(90_000), released_by };
-    assert_eq!(bank.agree(hold), Status::Created);
-    assert_eq!(bank.agree(release(5, 0, None)), Status::ReleaseNeedsAName);
-    assert_eq!(bank.agree(release(5, 0, Some(CASINO))), Status::NotForThisPartyToRelease);
-    assert_eq!(bank.agree(release(5, 90_001, tenant)), Status::ExceedsHold);
-    assert_eq!(bank.agree(release(5, 50_000, tenant)), Status::Created);
-    assert_eq!(bank.agree(release(5, 50_000, tenant)), Status::Exists);
+    assert_eq!(bank.apply_agreement_action(hold), Status::Created);
+    assert_eq!(bank.apply_agreement_action(release(5, 0, None)), Status::ReleaseNeedsAName);
+    assert_eq!(bank.apply_agreement_action(release(5, 0, Some(CASINO))), Status::NotForThisPartyToRelease);
+    assert_eq!(bank.apply_agreement_action(release(5, 90_001, tenant)), Status::ExceedsHold);
+    assert_eq!(bank.apply_agreement_action(release(5, 50_000, tenant)), Status::Created);
+    assert_eq!(bank.apply_agreement_action(release(5, 50_000, tenant)), Status::Exists);
     let mut bank = bank.restored();
-    assert_eq!(bank.agree(release(5, 40_000, landlord)), Status::Created);
+    assert_eq!(bank.apply_agreement_action(release(5, 40_000, landlord)), Status::Created);
     assert_eq!(bank.pay(FUND, STAFF, 10_001), Paid::ExceedsHolds, "the parties approved different amounts");
-    assert_eq!(bank.agree(release(5, 50_000, landlord)), Status::Created);
-    assert_eq!(bank.agree(release(5, 50_000, landlord)), Status::Exists, "a retry releases nothing more");
+    assert_eq!(bank.apply_agreement_action(release(5, 50_000, landlord)), Status::Created);
+    assert_eq!(
+        bank.apply_agreement_action(release(5, 50_000, landlord)),
+        Status::Exists,
+        "a retry releases nothing more"
+    );
     assert_eq!(bank.pay(FUND, STAFF, 50_001), Paid::ExceedsHolds);
     assert_eq!(bank.pay(FUND, STAFF, 50_000), Paid::Created);
     assert_eq!(
-        [bank.agree(release(5, 0, tenant)), bank.agree(release(5, 0, landlord))],
+        [
+            bank.apply_agreement_action(release(5, 0, tenant)),
+            bank.apply_agreement_action(release(5, 0, landlord))
+        ],
         [Status::Created; 2]
     );
     assert_eq!(bank.pay(FUND, STAFF, 50_000), Paid::Created);
@@ -287,18 +298,18 @@ fn unsatisfiable_rule_is_rejected() {
         SpendingRule { rest_to: Some(BANK), ..unrestricted() },
     ];
     for rule in invalid_rules {
-        assert_eq!(bank.rule(rule.clone()), Status::RuleContradictsItself, "{rule:?}");
+        assert_eq!(bank.set_spending_rule(rule.clone()), Status::RuleContradictsItself, "{rule:?}");
     }
     let until = Some(day("2026-04-30"));
     for rest_to in [FUND, AccountId::new(404)] {
         assert_eq!(
-            bank.rule(SpendingRule { until, rest_to: Some(rest_to), ..unrestricted() }),
+            bank.set_spending_rule(SpendingRule { until, rest_to: Some(rest_to), ..unrestricted() }),
             Status::RestAccountNotFound
         );
     }
 }
 
-fn record() -> CustomerRecord {
+fn customer_record() -> CustomerRecord {
     CustomerRecord {
         state: CustomerState::Active,
         level: 2,
@@ -315,9 +326,10 @@ fn record() -> CustomerRecord {
 #[test]
 fn customer_limits_apply_to_all_accounts() {
     let mut bank = Bank::new();
-    let set = |bank: &mut Bank, record| bank.agree(AgreementAction::SetCustomer(Box::new(record)));
-    assert_eq!(set(&mut bank, record()), Status::Created);
-    assert_eq!(set(&mut bank, record()), Status::Exists);
+    let set =
+        |bank: &mut Bank, record| bank.apply_agreement_action(AgreementAction::SetCustomer(Box::new(record)));
+    assert_eq!(set(&mut bank, customer_record()), Status::Created);
+    assert_eq!(set(&mut bank, customer_record()), Status::Exists);
     // An account opened later belongs to the same customer, and this one can be overdrawn.
     let second = AccountId::new(7 << 64 | 2);
     let (ledger, code) = (LedgerCode::new(156), Code::new(2));
@@ -350,14 +362,17 @@ fn customer_limits_apply_to_all_accounts() {
     assert_eq!(bank.pay(BANK, FUND, 70_000), Paid::Created);
 
     assert_eq!(
-        set(&mut bank, CustomerRecord { state: CustomerState::Deceased, ..record() }),
+        set(&mut bank, CustomerRecord { state: CustomerState::Deceased, ..customer_record() }),
         Status::Created
     );
     assert_eq!(bank.pay(FUND, SUPPLIER, 1), Paid::CustomerMayNotPay);
     assert_eq!(bank.pay(FUND, second, 1), Paid::CustomerMayNotPay);
-    let closed = CustomerRecord { state: CustomerState::Closed, balance_max: None, ..record() };
+    let closed = CustomerRecord { state: CustomerState::Closed, balance_max: None, ..customer_record() };
     assert_eq!(set(&mut bank, closed.clone()), Status::CustomerHasABalance);
-    assert_eq!(set(&mut bank, CustomerRecord { day_max: None, year_max: None, ..record() }), Status::Created);
+    assert_eq!(
+        set(&mut bank, CustomerRecord { day_max: None, year_max: None, ..customer_record() }),
+        Status::Created
+    );
     for account in [FUND, second] {
         let balance = bank.balance(account);
         assert_eq!(bank.pay(account, SUPPLIER, balance), Paid::Created);
@@ -371,8 +386,12 @@ fn customer_limits_apply_to_all_accounts() {
 #[test]
 fn ended_period_can_be_closed_and_reopened() {
     let mut bank = Bank::new();
-    let close = |bank: &mut Bank, through| bank.agree(AgreementAction::ClosePeriod { through: day(through) });
-    let reopen = |bank: &mut Bank, from| bank.agree(AgreementAction::ReopenPeriod { from: day(from) });
+    let close = |bank: &mut Bank, through| {
+        bank.apply_agreement_action(AgreementAction::ClosePeriod { through: day(through) })
+    };
+    let reopen = |bank: &mut Bank, from| {
+        bank.apply_agreement_action(AgreementAction::ReopenPeriod { from: day(from) })
+    };
     assert_eq!(close(&mut bank, "2026-03-31"), Status::PeriodIsNotOver);
     assert_eq!(reopen(&mut bank, "2026-02-01"), Status::PeriodIsNotClosed);
     assert_eq!(close(&mut bank, "2026-02-28"), Status::Created);

@@ -2,7 +2,7 @@
 //! and `--nocapture` prints the figures.
 
 use crate::against_model::Rng;
-use crate::world::{CASH, CNY, MICROLOAN, World, date, microloan, percent};
+use crate::world::{CASH, CNY, LoanTestWorld, MICROLOAN, date, microloan, percent};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{Facts, LoanAction, LoanOrder, Opening};
@@ -27,7 +27,7 @@ fn apply(book: &mut Book, command: &Command<'_>) {
 
 /// Builds a book of customers with random balances. The first `borrowers` of them have a loan.
 fn bank(customers: u128, borrowers: u128) -> Book {
-    let (mut book, mut rng) = (World::new(&microloan()).book, Rng::new(1));
+    let (mut book, mut rng) = (LoanTestWorld::new(&microloan()).book, Rng::new(1));
     let mut amount = || Amount::new(50_000 + u128::from(rng.below(10_000_000)));
     let terms = SpecifiedTerms {
         rate: Some(Rate::annual(percent("12"))),

@@ -5,8 +5,8 @@
 //! happens.
 
 use crate::breakdown_line::BreakdownLine;
-use crate::flow::{Flow, unfinished_from, within};
-use crate::rate::{AnnualRate, Scale};
+use crate::flow::{BalanceTimeline, entries_strictly_between, incomplete_month_part_start};
+use crate::rate::{AnnualRate, InterestDenominator};
 use crate::terms::{
     BalanceRule, ChangeRule, ChargedOverdraft, Compounding, DepositTerms, MinimumBy, RoundedEach, Tier,
     TierRule,
@@ -17,8 +17,8 @@ use num_bigint::{BigInt, Sign};
 /// A range of days at the end of which interest is rounded.
 pub(crate) struct RoundingPeriod<'a> {
     pub(crate) terms: &'a DepositTerms,
-    pub(crate) scale: &'a Scale,
-    pub(crate) flow: &'a Flow,
+    pub(crate) scale: &'a InterestDenominator,
+    pub(crate) flow: &'a BalanceTimeline,
     /// The deposit's opening date, from which averages start.
     pub(crate) opened_on: Day,
     pub(crate) from: Day,
@@ -34,7 +34,7 @@ pub(crate) struct RoundingPeriod<'a> {
 
 /// The interest of a period, in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Earned {
+pub(crate) struct EarnedPeriodInterest {
     /// Interest on the credit balance. It is negative at a negative rate.
     pub(crate) on_credit: i128,
     /// Interest on the overdrawn balance. It is never positive.
@@ -70,7 +70,7 @@ struct BreakdownWriter {
 
 impl InterestTotals {
     /// Compounds all interest accrued so far.
-    fn compound(&mut self, scale: &Scale) {
+    fn compound(&mut self, scale: &InterestDenominator) {
         self.compounded.clone_from(&self.tiers);
         self.compounded_overdraft.clone_from(&self.overdraft);
         let numerators = [&mut self.one, &mut self.one_per_day, &mut self.overdraft];
@@ -86,7 +86,7 @@ impl InterestTotals {
         from: Day,
         annual_rate: AnnualRate,
         (amount, interest): (&BigInt, &BigInt),
-        scale: &Scale,
+        scale: &InterestDenominator,
     ) {
         let Some(breakdown) = &mut self.breakdown else { return };
         breakdown.lines.push(BreakdownLine {
@@ -102,7 +102,7 @@ impl InterestTotals {
 
 impl InterestTotals {
     /// Adds a day's rounding difference to its last line.
-    fn round_last(&mut self, rounding_difference: &BigInt, scale: &Scale) {
+    fn round_last(&mut self, rounding_difference: &BigInt, scale: &InterestDenominator) {
         let one = &self.one * &scale.denominator;
         if let Some(line) = self.breakdown.as_mut().and_then(|breakdown| breakdown.lines.last_mut()) {
             line.interest = line.interest.saturating_add(millionths(rounding_difference, &one));
@@ -120,8 +120,8 @@ fn millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
 
 impl RoundingPeriod<'_> {
     /// Returns the period's interest, or `None` if it overflows 128 bits.
-    pub(crate) fn earned(&self) -> Option<Earned> {
-        self.rounded(&self.sum_interest(None)?)
+    pub(crate) fn earned(&self) -> Option<EarnedPeriodInterest> {
+        self.round_interest(&self.sum_interest(None)?)
     }
 
     /// Returns the breakdown: one line per balance part and per run of days with the same interest, or per
@@ -137,7 +137,7 @@ impl RoundingPeriod<'_> {
             BalanceRule::Average => self.average_days(),
             BalanceRule::EndOfDay | BalanceRule::LowestFrom10th | BalanceRule::HalfMonths => 1,
         };
-        let earns_until = unfinished_from(self.terms.balance, self.to);
+        let earns_until = incomplete_month_part_start(self.terms.balance, self.to);
         let mut sums = self.zeroed_totals(average_days);
         sums.breakdown = breakdown.map(|_| BreakdownWriter { until: self.to, days: 0, lines: Vec::new() });
         let each_day = breakdown == Some(true) || self.terms.rounding.each == RoundedEach::Day;
@@ -145,12 +145,17 @@ impl RoundingPeriod<'_> {
         let has_minimum = self.has_minimum();
         let mut from = self.from;
         for to in &self.compounded_on {
-            for (start, end) in self.intervals(&bearing_balances, from, *to, each_day) {
+            for (start, end) in self.constant_interest_intervals(&bearing_balances, from, *to, each_day) {
                 let ticks_end = if self.terms.compounding == Compounding::Daily { self.to } else { *to };
-                let ticks = self.terms.effective_day_count().ticks(start, end, ticks_end, self.opened_on);
+                let ticks = self.terms.effective_day_count().year_fraction_numerator(
+                    start,
+                    end,
+                    ticks_end,
+                    self.opened_on,
+                );
                 let lines = sums.breakdown.as_mut().map_or(0, |breakdown| {
                     (breakdown.until, breakdown.days) =
-                        (end, self.terms.effective_day_count().days(start, end, ticks));
+                        (end, self.terms.effective_day_count().ticks_to_days(start, end, ticks));
                     breakdown.lines.len()
                 });
                 if has_minimum && start < earns_until {
@@ -218,7 +223,7 @@ impl RoundingPeriod<'_> {
     }
 
     /// Splits a range into runs of days with the same interest, or into single days.
-    fn intervals(
+    fn constant_interest_intervals(
         &self,
         bearing_balances: &[(Day, BigInt)],
         from: Day,
@@ -226,11 +231,15 @@ impl RoundingPeriod<'_> {
         each_day: bool,
     ) -> Vec<(Day, Day)> {
         let mut starts = vec![from];
-        starts.extend(within(bearing_balances, |(day, _)| *day, from, to).iter().map(|(day, _)| *day));
+        starts.extend(
+            entries_strictly_between(bearing_balances, |(day, _)| *day, from, to).iter().map(|(day, _)| *day),
+        );
         starts.extend(self.flow.changes_within(from, to).map(|(day, _)| day));
         if self.terms.change_rule == ChangeRule::ByDays {
             starts.extend(
-                within(&self.terms.changes, |change| change.on, from, to).iter().map(|change| change.on),
+                entries_strictly_between(&self.terms.changes, |change| change.on, from, to)
+                    .iter()
+                    .map(|change| change.on),
             );
         }
         if each_day {
@@ -288,7 +297,7 @@ impl RoundingPeriod<'_> {
             // If the current rates have fewer tiers, interest from the higher tiers earns the rate of the
             // last one.
             let rate = rates.get(index).or(rates.last()).map_or(AnnualRate::ZERO, |tier| tier.annual_rate);
-            let interest = &part * self.scale.factor(rate, ticks);
+            let interest = &part * self.scale.interest_numerator(rate, ticks);
             if part.sign() != Sign::NoSign {
                 sums.add_line(day, rate, (&part, &interest), self.scale);
             }
@@ -316,7 +325,7 @@ impl RoundingPeriod<'_> {
                 ChargedOverdraft::BeyondFree => charged,
                 ChargedOverdraft::AllBeyondFree => charged - free * &sums.one,
             };
-            let interest = &charged * self.scale.factor(overdraft.annual_rate, ticks);
+            let interest = &charged * self.scale.interest_numerator(overdraft.annual_rate, ticks);
             let is_rounded = self.terms.rounding.each == RoundedEach::Day;
             let interest = if is_rounded { self.rounded_day(sums, &interest)? } else { interest };
             sums.add_line(day, overdraft.annual_rate, (&charged, &interest), self.scale);
@@ -333,7 +342,7 @@ impl RoundingPeriod<'_> {
         Some(denominator / rounding.to.divisor() * parts)
     }
 
-    fn rounded(&self, sums: &InterestTotals) -> Option<Earned> {
+    fn round_interest(&self, sums: &InterestTotals) -> Option<EarnedPeriodInterest> {
         let rounding = self.terms.rounding;
         let denominator = &sums.one * &self.scale.denominator;
         let denominator = denominator.magnitude();
@@ -347,7 +356,7 @@ impl RoundingPeriod<'_> {
             })?,
         };
         let on_overdraft = rounding.to.round_to_minor(rounding.mode, &sums.overdraft, denominator)?;
-        Some(Earned { on_credit, on_overdraft })
+        Some(EarnedPeriodInterest { on_credit, on_overdraft })
     }
 }
 
@@ -356,8 +365,8 @@ impl RoundingPeriod<'_> {
 pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks: i64) -> Option<i128> {
     let period = RoundingPeriod {
         terms,
-        scale: &Scale::of(rates(terms), terms.effective_day_count().ticks_per_year()),
-        flow: &Flow::of([]),
+        scale: &InterestDenominator::of(rates(terms), terms.effective_day_count().ticks_per_year()),
+        flow: &BalanceTimeline::of([]),
         opened_on: on,
         from: on,
         to: on,
@@ -367,7 +376,7 @@ pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks
     };
     let mut sums = period.zeroed_totals(1);
     period.add_credit(&mut sums, &BigInt::from(amount), on, ticks)?;
-    Some(period.rounded(&sums)?.on_credit)
+    Some(period.round_interest(&sums)?.on_credit)
 }
 
 /// Returns the interest-bearing balance on a day.

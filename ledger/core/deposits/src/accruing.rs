@@ -13,7 +13,7 @@
 
 use crate::count::Counting;
 use crate::exact::ExactInterest;
-use crate::rate::PARTS;
+use crate::rate::RATE_UNITS_PER_PERCENT;
 use crate::terms::{Booked, ChargedOverdraft, DepositTerms, MinimumBy, Tier, TierRule};
 use fen_terms::{Day, DayCount};
 use num_bigint::{BigInt, BigUint, Sign};
@@ -122,7 +122,7 @@ impl Accruing<'_> {
         let changes = self.terms.changes.iter().map(|change| change.on).filter(|on| *on > from && *on < to);
         let starts = core::iter::once(from).chain(changes.clone());
         for (start, end) in starts.zip(changes.chain([to])) {
-            let ticks = self.clock(end) - self.clock(start);
+            let ticks = self.day_count_ticks_at(end) - self.day_count_ticks_at(start);
             let add = |to: &mut ExactInterest, sum: i128, rate: i128| match sum
                 .checked_mul(rate)
                 .and_then(|interest| interest.checked_mul(ticks.into()))
@@ -160,7 +160,9 @@ impl Accruing<'_> {
 
     /// Converts credit and overdraft interest to minor units, rounding towards zero.
     pub fn in_minor_units(&self, accrued: &Accrued) -> (i128, i128) {
-        let one = BigUint::from(PARTS) * 100_u8 * self.terms.effective_day_count().ticks_per_year();
+        let one = BigUint::from(RATE_UNITS_PER_PERCENT)
+            * 100_u8
+            * self.terms.effective_day_count().ticks_per_year();
         let truncate = |exact: &ExactInterest| {
             let exact = exact.total();
             let magnitude = i128::try_from(exact.magnitude() / &one).unwrap_or(i128::MAX);
@@ -189,12 +191,12 @@ impl Accruing<'_> {
 
     /// Returns a day's position in ticks, which are additive over any range. Months have 30 days if the terms
     /// count months.
-    fn clock(&self, day: Day) -> i64 {
+    fn day_count_ticks_at(&self, day: Day) -> i64 {
         let count = match self.terms.effective_day_count() {
             Counting::Months | Counting::Days(DayCount::BondBasis) => Counting::Days(DayCount::Thirty360),
             other @ Counting::Days(_) => other,
         };
-        count.ticks(Day::MIN, day, day, Day::MIN)
+        count.year_fraction_numerator(Day::MIN, day, day, Day::MIN)
     }
 
     /// Returns the first day with unposted interest after a posting on `posted_on`.

@@ -9,7 +9,7 @@ pub(crate) const DAYS_PER_YEAR: u32 = 365;
 
 /// An average balance, as the sum of the daily balances and the number of days.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Average {
+pub(crate) struct AverageBalance {
     pub(crate) sum: i128,
     pub(crate) days: u32,
 }
@@ -26,7 +26,7 @@ impl AnnualYield {
 
     /// Computes `(1 + interest / balance) ^ (365 / days) - 1`. Returns `None` if the balance was zero, was
     /// entirely lost, or grows more than a millionfold a year.
-    pub(crate) fn compound(interest: i128, balance: Average, days: u32) -> Option<AnnualYield> {
+    pub(crate) fn compound(interest: i128, balance: AverageBalance, days: u32) -> Option<AnnualYield> {
         let after = balance.sum.checked_add(interest.checked_mul(i128::from(balance.days))?)?;
         let common = gcd(DAYS_PER_YEAR, days);
         Self::from_growth(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
@@ -35,7 +35,11 @@ impl AnnualYield {
     /// Computes `(1 + interest / balance / days x days of a period) ^ periods - 1`. This applies to a span
     /// shorter than one of the year's compounding `periods`, within which the rate does not compound. See
     /// Part II, B of the appendix.
-    pub(crate) fn within_period(interest: i128, balance: Average, periods: u32) -> Option<AnnualYield> {
+    pub(crate) fn within_period(
+        interest: i128,
+        balance: AverageBalance,
+        periods: u32,
+    ) -> Option<AnnualYield> {
         let before = balance.sum.checked_mul(i128::from(periods))?;
         let after = before.checked_add(interest.checked_mul(i128::from(DAYS_PER_YEAR))?)?;
         Self::from_growth(before, after, (periods, 1))
@@ -48,13 +52,16 @@ impl AnnualYield {
         let (before, after) = (before.pow(times), after.pow(times));
         // Tests whether a year's growth is at least the given number of half hundredths of a per cent.
         let reaches = |half_hundredths: i64| -> bool {
-            let Ok(growth) = u64::try_from(half_hundredths.saturating_add(ONE)) else { return true };
+            let Ok(growth) = u64::try_from(half_hundredths.saturating_add(ONE_IN_HALF_BASIS_POINTS)) else {
+                return true;
+            };
             let threshold = BigUint::from(growth).pow(days) * &before;
-            (&after * BigUint::from(ONE.unsigned_abs()).pow(days)).cmp(&threshold) != Ordering::Less
+            (&after * BigUint::from(ONE_IN_HALF_BASIS_POINTS.unsigned_abs()).pow(days)).cmp(&threshold)
+                != Ordering::Less
         };
-        let (mut low, mut high) = (-ONE, ONE);
+        let (mut low, mut high) = (-ONE_IN_HALF_BASIS_POINTS, ONE_IN_HALF_BASIS_POINTS);
         while reaches(high) {
-            (low, high) = (high, high.checked_mul(2).filter(|high| *high <= LARGEST)?);
+            (low, high) = (high, high.checked_mul(2).filter(|high| *high <= YIELD_HALF_BASIS_POINTS_MAX)?);
         }
         while high - low > 1 {
             let middle = low.midpoint(high);
@@ -64,12 +71,13 @@ impl AnnualYield {
     }
 
     /// Computes `interest / balance x 365 / days`, the simple rate, for deposits that pay out their interest.
-    pub(crate) fn simple(interest: i128, balance: Average, days: u32) -> Option<AnnualYield> {
+    pub(crate) fn simple(interest: i128, balance: AverageBalance, days: u32) -> Option<AnnualYield> {
         if balance.sum <= 0 {
             return None;
         }
-        let numerator =
-            interest.checked_mul(i128::from(ONE) * i128::from(DAYS_PER_YEAR) * i128::from(balance.days))?;
+        let numerator = interest.checked_mul(
+            i128::from(ONE_IN_HALF_BASIS_POINTS) * i128::from(DAYS_PER_YEAR) * i128::from(balance.days),
+        )?;
         // Compute twice the hundredths, rounded down, then halve and round up.
         let halves = numerator.div_euclid(balance.sum.checked_mul(i128::from(days))?);
         i64::try_from((halves + 1).div_euclid(2)).ok().map(AnnualYield)
@@ -77,8 +85,8 @@ impl AnnualYield {
 }
 
 /// One, in half hundredths of a per cent.
-const ONE: i64 = 20_000;
-const LARGEST: i64 = ONE * 1_000_000;
+const ONE_IN_HALF_BASIS_POINTS: i64 = 20_000;
+const YIELD_HALF_BASIS_POINTS_MAX: i64 = ONE_IN_HALF_BASIS_POINTS * 1_000_000;
 
 fn gcd(mut a: u32, mut b: u32) -> u32 {
     while b > 0 {
@@ -100,8 +108,8 @@ impl fmt::Display for AnnualYield {
 mod tests {
     use super::*;
 
-    fn average(balance: i128, days: u32) -> Average {
-        Average { sum: balance * i128::from(days), days }
+    fn average(balance: i128, days: u32) -> AverageBalance {
+        AverageBalance { sum: balance * i128::from(days), days }
     }
 
     fn compound(interest: i128, balance: i128, days: u32) -> String {

@@ -7,7 +7,7 @@
 use crate::breakdown_line::{BreakdownLine, MILLION};
 use crate::interval::tax;
 use crate::rate::AnnualRate;
-use crate::settle::{EarlyPart, each_period};
+use crate::settle::{EarlyWithdrawnAmount, each_period};
 use crate::status::DepositStatus;
 use crate::terms::{Deposit, TakenBack};
 use fen_terms::Day;
@@ -91,7 +91,7 @@ pub fn breakdown_with_reversals(
 }
 
 /// Returns the line for interest already posted on an amount before it was withdrawn early.
-fn already_paid_line(opened_on: Day, part: &EarlyPart) -> BreakdownLine {
+fn already_paid_line(opened_on: Day, part: &EarlyWithdrawnAmount) -> BreakdownLine {
     BreakdownLine {
         from: opened_on,
         to: part.on,

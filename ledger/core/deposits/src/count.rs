@@ -81,13 +81,13 @@ impl Counting {
     }
 
     /// Returns the number of days that the ticks between two dates represent.
-    pub(crate) fn days(self, from: Day, to: Day, ticks: i64) -> i64 {
+    pub(crate) fn ticks_to_days(self, from: Day, to: Day, ticks: i64) -> i64 {
         if self == Self::Days(DayCount::ActualActual) { i64::from(from.days_until(to)) } else { ticks }
     }
 
     /// Returns the numerator of the year fraction from `from` to `to`, within a period ending on `end`, for a
     /// deposit opened on `opened_on`.
-    pub(crate) fn ticks(self, from: Day, to: Day, end: Day, opened_on: Day) -> i64 {
+    pub(crate) fn year_fraction_numerator(self, from: Day, to: Day, end: Day, opened_on: Day) -> i64 {
         match self {
             Self::Days(DayCount::Actual365 | DayCount::Actual360 | DayCount::Actual364) => {
                 i64::from(from.days_until(to))
@@ -134,7 +134,7 @@ mod tests {
 
     fn ticks(count: &str, from: &str, to: &str) -> i64 {
         let day = |text| Day::parse(text).unwrap();
-        Counting::from_name(count).unwrap().ticks(day(from), day(to), day(to), day(from))
+        Counting::from_name(count).unwrap().year_fraction_numerator(day(from), day(to), day(to), day(from))
     }
 
     #[test]
@@ -155,8 +155,8 @@ mod tests {
     fn periods_from_a_31st_are_whole_months() {
         let day = |text| Day::parse(text).unwrap();
         let (opened_on, february, may) = (day("2013-05-31"), day("2014-02-28"), day("2014-05-31"));
-        assert_eq!(Counting::Months.ticks(february, may, may, opened_on), 90);
-        assert_eq!(Counting::Months.ticks(february, may, may, february), 93);
+        assert_eq!(Counting::Months.year_fraction_numerator(february, may, may, opened_on), 90);
+        assert_eq!(Counting::Months.year_fraction_numerator(february, may, may, february), 93);
     }
 
     #[test]
@@ -172,8 +172,9 @@ mod tests {
         let (from, middle, end) = (day("2025-01-31"), day("2025-02-20"), day("2025-04-05"));
         for name in ["act/365", "act/act", "30/360", "30/365", "30a/360", "30e/360", "months"] {
             let count = Counting::from_name(name).unwrap();
-            let parts = count.ticks(from, middle, end, from) + count.ticks(middle, end, end, from);
-            assert_eq!(parts, count.ticks(from, end, end, from), "{name}");
+            let parts = count.year_fraction_numerator(from, middle, end, from)
+                + count.year_fraction_numerator(middle, end, end, from);
+            assert_eq!(parts, count.year_fraction_numerator(from, end, end, from), "{name}");
             assert_eq!(count.name(), name);
         }
     }

@@ -5,12 +5,12 @@
 //! the terms or amounts need the general calculation.
 
 use crate::count::Counting;
-use crate::rate::{PARTS, RoundingUnit};
+use crate::rate::{RATE_UNITS_PER_PERCENT, RoundingUnit};
 use crate::terms::{BalanceRule, ChangeRule, Compounding, DepositTerms, RoundedEach, Tier};
 use fen_terms::{Day, DayCount, Money};
 
 /// Returns whether interest is a single rate on each day's balance, rounded once.
-fn is_plain(terms: &DepositTerms) -> bool {
+fn is_single_rate_daily_interest(terms: &DepositTerms) -> bool {
     terms.balance == BalanceRule::EndOfDay
         && terms.minimum.is_none()
         && terms.whole_units.is_none()
@@ -24,8 +24,12 @@ fn is_plain(terms: &DepositTerms) -> bool {
 
 /// Returns the interest between two days, in minor units. `balances` lists the interest-bearing balances with
 /// their start days, in date order.
-pub(crate) fn earned(terms: &DepositTerms, (from, to): (Day, Day), balances: &[(Day, i128)]) -> Option<i128> {
-    if !is_plain(terms)
+pub(crate) fn interest_between(
+    terms: &DepositTerms,
+    (from, to): (Day, Day),
+    balances: &[(Day, i128)],
+) -> Option<i128> {
+    if !is_single_rate_daily_interest(terms)
         || !matches!(terms.day_count, Counting::Days(DayCount::Actual365 | DayCount::Actual360))
     {
         return None;
@@ -48,7 +52,7 @@ pub(crate) fn earned(terms: &DepositTerms, (from, to): (Day, Day), balances: &[(
         sum = sum.checked_add(balance.checked_mul(days)?)?;
     }
     let exact = sum.checked_mul(annual_rate.parts())?;
-    let denominator = u128::from(PARTS) * 100 * u128::from(terms.day_count.ticks_per_year());
+    let denominator = u128::from(RATE_UNITS_PER_PERCENT) * 100 * u128::from(terms.day_count.ticks_per_year());
     let magnitude = terms.rounding.mode.divide(exact.unsigned_abs(), denominator, Money::new(1))?.get();
     let magnitude = i128::try_from(magnitude).ok()?;
     Some(if exact < 0 { -magnitude } else { magnitude })
@@ -106,7 +110,7 @@ mod tests {
                 movements,
                 terms: terms.clone(),
             };
-            let Some(plain) = earned(&terms, (day(0), day(90)), &balances) else { continue };
+            let Some(plain) = interest_between(&terms, (day(0), day(90)), &balances) else { continue };
             compared += 1;
             assert_eq!(plain, interest(&deposit).unwrap().total_interest, "{round}: {deposit:?}");
         }

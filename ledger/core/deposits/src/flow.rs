@@ -7,7 +7,7 @@ use num_bigint::BigInt;
 
 /// A balance as a step function of the date.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Flow {
+pub(crate) struct BalanceTimeline {
     /// Each balance with the day from which it applies, in date order. The balance is zero before the first.
     steps: Vec<(Day, i128)>,
     /// The net movement for each step's value date. Empty if no withdrawal can come from paid interest.
@@ -15,7 +15,7 @@ pub(crate) struct Flow {
     /// Reversed payments.
     reversals: Vec<TakenBack>,
     /// The balance rule for half months.
-    half_month: HalfMonth,
+    half_month: HalfMonthBalance,
 }
 
 /// Paid interest that does not itself earn interest. A day's net withdrawal is taken from it first.
@@ -78,12 +78,12 @@ impl NonEarningInterest {
     }
 
     /// Rebases the state to start at `from` in a flow that never included the amounts withdrawn so far.
-    pub(crate) fn rebased(self, flow: &Flow, from: Day) -> Self {
+    pub(crate) fn rebased(self, flow: &BalanceTimeline, from: Day) -> Self {
         Self { steps: flow.steps.partition_point(|(on, _)| *on < from), sum: 0, ..self }
     }
 
     /// Takes a withdrawal from paid interest first, and returns the part that this covers.
-    pub(crate) fn draw(&mut self, on: Day, withdrawn: i128) -> i128 {
+    pub(crate) fn withdraw_from_interest(&mut self, on: Day, withdrawn: i128) -> i128 {
         if let Some((_, net)) = self.last.take_if(|(booked_on, _)| *booked_on < on) {
             self.remaining += net;
         }
@@ -99,7 +99,7 @@ impl NonEarningInterest {
 
 /// The balance on which a half month earns interest.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) enum HalfMonth {
+pub(crate) enum HalfMonthBalance {
     /// The opening balance less all withdrawals in the half month, so money that enters and leaves within it
     /// also reduces interest.
     #[default]
@@ -108,9 +108,9 @@ pub(crate) enum HalfMonth {
     Lowest,
 }
 
-impl Flow {
+impl BalanceTimeline {
     /// Builds the balances from movements. The limits on movements keep sums far below 128 bits.
-    pub(crate) fn of(movements: impl IntoIterator<Item = Movement>) -> Flow {
+    pub(crate) fn of(movements: impl IntoIterator<Item = Movement>) -> BalanceTimeline {
         let mut movements: Vec<(Day, i128)> =
             movements.into_iter().map(|movement| (movement.on, movement.amount)).collect();
         movements.sort_by_key(|(on, _)| *on);
@@ -122,11 +122,16 @@ impl Flow {
                 Some(_) | None => steps.push((on, balance)),
             }
         }
-        Flow { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month: HalfMonth::default() }
+        BalanceTimeline {
+            steps,
+            net_movements: Vec::new(),
+            reversals: Vec::new(),
+            half_month: HalfMonthBalance::default(),
+        }
     }
 
     /// Builds the balances from movements whose withdrawals may come from previously paid interest.
-    pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[TakenBack]) -> Flow {
+    pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[TakenBack]) -> BalanceTimeline {
         // The day from which a reversed payment is disregarded always gets a step, regardless of other
         // movements.
         let ends =
@@ -161,7 +166,7 @@ impl Flow {
             if self.reversals.iter().any(|reversal| reversal.since() == on) {
                 *paid = self.recalculate_paid(paid, on);
             }
-            paid.draw(on, self.withdrawn(paid.steps, on));
+            paid.withdraw_from_interest(on, self.withdrawn(paid.steps, on));
             if let Some((_, balance)) = self.steps.get_mut(paid.steps) {
                 *balance += paid.sum;
             }
@@ -178,7 +183,7 @@ impl Flow {
             while let Some((booked_on, net)) = booked.next_if(|(booked_on, _)| booked_on < on) {
                 paid.pay(booked_on, net);
             }
-            paid.draw(*on, self.withdrawn(index, today));
+            paid.withdraw_from_interest(*on, self.withdrawn(index, today));
         }
         booked.for_each(|(on, net)| paid.pay(on, net));
         paid
@@ -188,8 +193,8 @@ impl Flow {
     /// applies.
     pub(crate) fn from_balances(
         balances: impl IntoIterator<Item = (Day, i128)>,
-        half_month: HalfMonth,
-    ) -> Flow {
+        half_month: HalfMonthBalance,
+    ) -> BalanceTimeline {
         let mut steps: Vec<(Day, i128)> = Vec::new();
         for (day, balance) in balances {
             match steps.last_mut() {
@@ -197,7 +202,7 @@ impl Flow {
                 Some(_) | None => steps.push((day, balance)),
             }
         }
-        Flow { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month }
+        BalanceTimeline { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month }
     }
 
     /// Returns the balance at the end of a day.
@@ -213,7 +218,7 @@ impl Flow {
 
     /// Returns the balances that start strictly between two days, each with its start day.
     pub(crate) fn changes_within(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, i128)> {
-        within(&self.steps, |(day, _)| *day, from, to).iter().copied()
+        entries_strictly_between(&self.steps, |(day, _)| *day, from, to).iter().copied()
     }
 
     /// Returns the lowest balance between two days.
@@ -242,8 +247,8 @@ impl Flow {
     }
 
     /// Splits the balance into the first `amount` and the excess.
-    pub(crate) fn split(&self, amount: i128) -> (Flow, Flow) {
-        let part = |cut: &dyn Fn(i128) -> i128| Flow {
+    pub(crate) fn split(&self, amount: i128) -> (BalanceTimeline, BalanceTimeline) {
+        let part = |cut: &dyn Fn(i128) -> i128| BalanceTimeline {
             steps: self.steps.iter().map(|(day, balance)| (*day, cut(*balance))).collect(),
             net_movements: Vec::new(),
             reversals: Vec::new(),
@@ -258,19 +263,21 @@ impl Flow {
     pub(crate) fn qualifying_balances(&self, rule: BalanceRule, from: Day, to: Day) -> Vec<(Day, i128)> {
         match rule {
             BalanceRule::EndOfDay | BalanceRule::Average => self.between(from, to),
-            BalanceRule::LowestFrom10th => {
-                windows(from, to, &[1], |start, end| self.lowest(start.plus_days(9).unwrap_or(start), end))
-            }
-            BalanceRule::HalfMonths => windows(from, to, &[1, 16], |start, end| match self.half_month {
-                HalfMonth::ByValueDate => self.opening_less_withdrawals(start, end),
-                HalfMonth::Lowest => self.lowest(start.plus_days(-1).unwrap_or(start), end),
+            BalanceRule::LowestFrom10th => qualifying_balances_by_window(from, to, &[1], |start, end| {
+                self.lowest(start.plus_days(9).unwrap_or(start), end)
             }),
+            BalanceRule::HalfMonths => {
+                qualifying_balances_by_window(from, to, &[1, 16], |start, end| match self.half_month {
+                    HalfMonthBalance::ByValueDate => self.opening_less_withdrawals(start, end),
+                    HalfMonthBalance::Lowest => self.lowest(start.plus_days(-1).unwrap_or(start), end),
+                })
+            }
         }
     }
 }
 
 /// Returns the first day of the part of a month that is still incomplete at `to`, and so earns nothing.
-pub(crate) fn unfinished_from(rule: BalanceRule, to: Day) -> Day {
+pub(crate) fn incomplete_month_part_start(rule: BalanceRule, to: Day) -> Day {
     let first = first_of_month(to);
     match rule {
         BalanceRule::EndOfDay | BalanceRule::Average => to,
@@ -280,14 +287,19 @@ pub(crate) fn unfinished_from(rule: BalanceRule, to: Day) -> Day {
 }
 
 /// Returns the entries of a date-ordered list that fall strictly between two days.
-pub(crate) fn within<T>(list: &[T], day: impl Fn(&T) -> Day, from: Day, to: Day) -> &[T] {
+pub(crate) fn entries_strictly_between<T>(list: &[T], day: impl Fn(&T) -> Day, from: Day, to: Day) -> &[T] {
     let end = list.partition_point(|entry| day(entry) < to);
     let list = list.get(..end).unwrap_or_default();
     list.get(list.partition_point(|entry| day(entry) <= from)..).unwrap_or_default()
 }
 
 /// Returns the qualifying balance for each part of a month. The parts start on the given days of the month.
-fn windows(from: Day, to: Day, starts: &[i64], qualifying: impl Fn(Day, Day) -> i128) -> Vec<(Day, i128)> {
+fn qualifying_balances_by_window(
+    from: Day,
+    to: Day,
+    starts: &[i64],
+    qualifying: impl Fn(Day, Day) -> i128,
+) -> Vec<(Day, i128)> {
     let months = (0..).map_while(|later| first_of_month(from).plus_months(later));
     let days = months.flat_map(|first| starts.iter().filter_map(move |start| first.plus_days(start - 1)));
     let days: Vec<Day> = days.take_while(|day| *day <= to).collect();

@@ -1,9 +1,9 @@
 //! The complete interest calculation: postings, total, balance and yield.
 
-use crate::annual::{AnnualYield, Average, DAYS_PER_YEAR};
-use crate::flow::Flow;
+use crate::annual::{AnnualYield, AverageBalance, DAYS_PER_YEAR};
+use crate::flow::BalanceTimeline;
 use crate::posting::{Posting, PostingKind};
-use crate::settle::{DepositPostings, Withdrawals, postings, separate_part_movement};
+use crate::settle::{DepositPostings, WithdrawalSource, postings, separate_part_movement};
 use crate::status::DepositStatus;
 use crate::terms::{Backdated, Compounding, Deposit, Movement, TakenBack};
 use fen_terms::Day;
@@ -45,7 +45,7 @@ pub fn interest_with_reversals(
     if let Cow::Owned(terms) = terms {
         return interest_with_reversals(&Deposit { terms, ..deposit.clone() }, reversals);
     }
-    let withdrawals = Withdrawals::InterestFirst(reversals);
+    let withdrawals = WithdrawalSource::InterestFirst(reversals);
     let DepositPostings { lines, withdrawn_interest: drawn, on_overdraft } = match deposit.terms.backdated {
         Backdated::Rebook => postings(deposit, &deposit.movements, withdrawals)?,
         Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
@@ -58,7 +58,7 @@ pub fn interest_with_reversals(
         all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
     // Withdrawn interest was never part of the principal.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
-    let flow = Flow::of(all_movements.into_iter().chain(drawn));
+    let flow = BalanceTimeline::of(all_movements.into_iter().chain(drawn));
     let annual_yield = annual_yield(deposit, &flow, total_interest - on_overdraft);
     Ok(Interest { postings: lines, total_interest, balance, annual_yield })
 }
@@ -70,7 +70,7 @@ pub fn interest_with_reversals(
 /// # Errors
 /// Returns the first status that explains why the interest cannot be calculated.
 pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
-    ledger_postings(deposit, Withdrawals::Principal)
+    ledger_postings(deposit, WithdrawalSource::Principal)
 }
 
 /// Calculates the postings from all inflows and outflows. Withdrawals come from non-earning interest first.
@@ -81,10 +81,13 @@ pub fn interest_on_balance(
     deposit: &Deposit,
     reversals: &[TakenBack],
 ) -> Result<Vec<Posting>, DepositStatus> {
-    ledger_postings(deposit, Withdrawals::InterestFirst(reversals))
+    ledger_postings(deposit, WithdrawalSource::InterestFirst(reversals))
 }
 
-fn ledger_postings(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<Vec<Posting>, DepositStatus> {
+fn ledger_postings(
+    deposit: &Deposit,
+    withdrawals: WithdrawalSource<'_>,
+) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check_terms()?;
     let terms = deposit.terms.since_opening(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
@@ -104,13 +107,13 @@ fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
 /// Same as [`interest()`].
 pub fn interest_on_principal_before_fifth(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check()?;
-    Ok(postings(deposit, &deposit.movements, Withdrawals::PrincipalOnly)?.lines)
+    Ok(postings(deposit, &deposit.movements, WithdrawalSource::PrincipalOnly)?.lines)
 }
 
 /// Returns the postings as they were made when due, plus a correction for the effect of each backdated entry.
 fn postings_with_corrections(
     deposit: &Deposit,
-    withdrawals: Withdrawals<'_>,
+    withdrawals: WithdrawalSource<'_>,
 ) -> Result<DepositPostings, DepositStatus> {
     let postings = |movements: &[Movement]| postings(deposit, movements, withdrawals);
     let late_booking_day = |movement: &Movement| {
@@ -151,10 +154,10 @@ fn postings_with_corrections(
 /// Calculates the yield under Regulation DD, on the average balance excluding interest. Overdraft charges are
 /// excluded. A deposit of more than a year that never compounds and pays out its interest at least annually
 /// yields its nominal rate.
-fn annual_yield(deposit: &Deposit, flow: &Flow, interest: i128) -> Option<AnnualYield> {
+fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Option<AnnualYield> {
     let (from, to) = (deposit.opened_on, deposit.ends_on());
     let days = u32::try_from(from.days_until(to)).ok()?;
-    let balance = Average { sum: flow.balance_days(from, to, 0).try_into().ok()?, days };
+    let balance = AverageBalance { sum: flow.balance_days(from, to, 0).try_into().ok()?, days };
     let (months, odd_days, _) = whole_months(from, to);
     let years = u32::try_from(months / 12).ok()?;
     // Whole years count as years regardless of 29 February, unless the day count uses their actual days.

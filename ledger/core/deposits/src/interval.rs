@@ -1,9 +1,9 @@
 //! Steps through a deposit's lifetime from one interest posting to the next.
 
-use crate::accrual::{Earned, RoundingPeriod, rates};
-use crate::flow::{Flow, NonEarningInterest};
-use crate::grid::{Anchor, Grid, first_of_month, week_end_after};
-use crate::rate::Scale;
+use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, rates};
+use crate::flow::{BalanceTimeline, NonEarningInterest};
+use crate::grid::{MonthlyPeriodGrid, PeriodAnchor, first_of_month, week_end_after};
+use crate::rate::InterestDenominator;
 use crate::status::{COMPOUNDINGS_MAX, DepositStatus};
 use crate::terms::{Booked, Compounding, DepositTerms, PostingEvery, Withholding};
 use fen_terms::Day;
@@ -13,7 +13,7 @@ use std::borrow::Cow;
 /// An interval of a deposit's lifetime during which the terms do not change.
 pub(crate) struct DepositInterval<'a> {
     pub(crate) terms: &'a DepositTerms,
-    pub(crate) flow: &'a Flow,
+    pub(crate) flow: &'a BalanceTimeline,
     pub(crate) from: Day,
     /// The first day that earns no interest.
     pub(crate) until: Day,
@@ -27,26 +27,26 @@ pub(crate) struct DepositInterval<'a> {
 
 /// An interest posting and the tax on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Posted {
+pub(crate) struct PostedInterestAndTax {
     pub(crate) on: Day,
-    pub(crate) earned: Earned,
+    pub(crate) earned: EarnedPeriodInterest,
     /// Never negative.
     pub(crate) tax: i128,
 }
 
 /// A callback that receives a period and its posting.
 pub(crate) type PeriodCallback<'a> =
-    &'a mut dyn FnMut(&RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
+    &'a mut dyn FnMut(&RoundingPeriod<'_>, &PostedInterestAndTax) -> Result<(), DepositStatus>;
 
 /// The result of an interval: its postings, the remaining non-earning interest, and the balances on deposit.
 #[derive(Debug)]
 pub(crate) struct IntervalResult {
-    pub(crate) postings: Vec<Posted>,
+    pub(crate) postings: Vec<PostedInterestAndTax>,
     pub(crate) paid: NonEarningInterest,
-    pub(crate) flow: Flow,
+    pub(crate) flow: BalanceTimeline,
 }
 
-impl Posted {
+impl PostedInterestAndTax {
     /// Returns the net change to the balance.
     pub(crate) fn net(&self) -> i128 {
         self.earned.on_credit + self.earned.on_overdraft - self.tax
@@ -64,7 +64,8 @@ impl DepositInterval<'_> {
         &self,
         on_period: PeriodCallback<'_>,
     ) -> Result<IntervalResult, DepositStatus> {
-        let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
+        let scale =
+            InterestDenominator::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
         let mut posted = Vec::new();
         // Non-earning interest is withdrawn before interest-bearing funds.
         let has_idle_interest = self.terms.compounding == Compounding::None && self.flow.has_withdrawals();
@@ -84,7 +85,7 @@ impl DepositInterval<'_> {
                 flow.to_mut().restore_withdrawn_interest(&mut paid, to);
             }
             let period = self.period(&scale, &flow, (from, to), is_regular, earning)?;
-            let posting = self.posted(&period, is_regular)?;
+            let posting = self.calculate_posting(&period, is_regular)?;
             on_period(&period, &posting)?;
             sum = sum.checked_add(posting.net()).filter(is_in_range).ok_or(DepositStatus::AmountTooLarge)?;
             if self.compounds_within(from, to) {
@@ -129,8 +130,8 @@ impl DepositInterval<'_> {
     /// Prepares a period for calculation.
     pub(crate) fn period<'p>(
         &'p self,
-        scale: &'p Scale,
-        flow: &'p Flow,
+        scale: &'p InterestDenominator,
+        flow: &'p BalanceTimeline,
         (from, to): (Day, Day),
         is_regular: bool,
         earning: i128,
@@ -153,30 +154,36 @@ impl DepositInterval<'_> {
     }
 
     /// Calculates a period's interest and its booking date.
-    pub(crate) fn posted(
+    pub(crate) fn calculate_posting(
         &self,
         period: &RoundingPeriod<'_>,
         is_regular: bool,
-    ) -> Result<Posted, DepositStatus> {
+    ) -> Result<PostedInterestAndTax, DepositStatus> {
         let earned = period.earned().ok_or(DepositStatus::AmountTooLarge)?;
         let tax = tax(self.terms, earned.on_credit.max(0)).ok_or(DepositStatus::AmountTooLarge)?;
-        Ok(Posted { on: self.booked_on(period.to, is_regular), earned, tax })
+        Ok(PostedInterestAndTax { on: self.booked_on(period.to, is_regular), earned, tax })
     }
 
     /// Returns the anchor for periods. Savings follow the calendar. Term deposits, and deposits that post
     /// only at the end, count from their opening date.
-    fn anchor(&self) -> Anchor {
+    fn anchor(&self) -> PeriodAnchor {
         let is_savings = self.terms.term.is_none() && self.terms.posting.every != PostingEvery::End;
         match self.terms.posting.last_day {
-            Some(last_day) => Anchor::Calendar { last_day },
-            None if is_savings || self.terms.balance.follows_months() => Anchor::Calendar { last_day: 31 },
-            None => Anchor::Opening(self.from),
+            Some(last_day) => PeriodAnchor::Calendar { last_day },
+            None if is_savings || self.terms.balance.follows_months() => {
+                PeriodAnchor::Calendar { last_day: 31 }
+            }
+            None => PeriodAnchor::Opening(self.from),
         }
     }
 
     /// Returns the grid of periods of `months` months.
-    fn grid(&self, months: u8) -> Grid {
-        Grid { months, anchor: self.anchor(), year_ends_in: self.terms.year_ends_in.unwrap_or(12) }
+    fn grid(&self, months: u8) -> MonthlyPeriodGrid {
+        MonthlyPeriodGrid {
+            months,
+            anchor: self.anchor(),
+            year_ends_in: self.terms.year_ends_in.unwrap_or(12),
+        }
     }
 
     /// Returns the end of the posting period that contains `day`, which is the first day of the next period.
@@ -230,8 +237,8 @@ impl DepositInterval<'_> {
     /// Returns the booking date of a period's interest. A final settlement is booked on the end date itself.
     pub(crate) fn booked_on(&self, end: Day, is_regular: bool) -> Day {
         let usual = match self.anchor() {
-            Anchor::Opening(_) => Booked::NextDay,
-            Anchor::Calendar { .. } => Booked::LastDay,
+            PeriodAnchor::Opening(_) => Booked::NextDay,
+            PeriodAnchor::Calendar { .. } => Booked::LastDay,
         };
         match self.terms.posting.booked.unwrap_or(usual) {
             Booked::LastDay if is_regular => end.plus_days(-1).unwrap_or(end),

@@ -5,7 +5,7 @@ use fen_terms::{Money, Percent, RoundingMode};
 use num_bigint::{BigInt, BigUint, Sign};
 
 /// Parts per percentage point. The smallest rate is a millionth of a billionth of one percent.
-pub(crate) const PARTS: u64 = Percent::DENOMINATOR_MAX;
+pub(crate) const RATE_UNITS_PER_PERCENT: u64 = Percent::DENOMINATOR_MAX;
 
 /// A signed annual rate, in the same fractions of a percent as [`Percent`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -17,8 +17,8 @@ impl AnnualRate {
 
     /// Creates an annual rate. Returns `None` if the percentage is not a finite decimal.
     pub fn new(percent: Percent) -> Option<AnnualRate> {
-        let parts = PARTS.checked_div(percent.denominator())?;
-        let is_decimal = PARTS.is_multiple_of(percent.denominator());
+        let parts = RATE_UNITS_PER_PERCENT.checked_div(percent.denominator())?;
+        let is_decimal = RATE_UNITS_PER_PERCENT.is_multiple_of(percent.denominator());
         is_decimal.then(|| AnnualRate(i128::from(percent.numerator()) * i128::from(parts)))
     }
 
@@ -40,7 +40,7 @@ impl AnnualRate {
 
     /// Creates a rate from parts of a percent. Returns `None` if it is out of range.
     pub fn from_parts(parts: i128) -> Option<AnnualRate> {
-        let to_parts = |percent: i128| percent * i128::from(PARTS);
+        let to_parts = |percent: i128| percent * i128::from(RATE_UNITS_PER_PERCENT);
         (-to_parts(100)..=to_parts(10_000)).contains(&parts).then_some(AnnualRate(parts))
     }
 
@@ -53,22 +53,22 @@ impl AnnualRate {
 
 /// The common denominator for rates in parts and ticks of the year, shared by all rates of a deposit.
 #[derive(Clone, Debug)]
-pub(crate) struct Scale {
+pub(crate) struct InterestDenominator {
     /// The greatest common divisor of all rates' parts.
     common: i128,
     /// Interest on one unit is `rate / common x ticks / denominator`.
     pub(crate) denominator: BigInt,
 }
 
-impl Scale {
-    pub(crate) fn of(rates: impl Iterator<Item = AnnualRate>, ticks_per_year: u32) -> Scale {
-        let common = rates.fold(i128::from(PARTS), |common, rate| gcd(common, rate.0.abs()));
-        let denominator = BigInt::from(i128::from(PARTS) / common) * 100 * ticks_per_year;
-        Scale { common, denominator }
+impl InterestDenominator {
+    pub(crate) fn of(rates: impl Iterator<Item = AnnualRate>, ticks_per_year: u32) -> InterestDenominator {
+        let common = rates.fold(i128::from(RATE_UNITS_PER_PERCENT), |common, rate| gcd(common, rate.0.abs()));
+        let denominator = BigInt::from(i128::from(RATE_UNITS_PER_PERCENT) / common) * 100 * ticks_per_year;
+        InterestDenominator { common, denominator }
     }
 
     /// Returns the numerator of the interest on one unit over `ticks` ticks.
-    pub(crate) fn factor(&self, rate: AnnualRate, ticks: i64) -> BigInt {
+    pub(crate) fn interest_numerator(&self, rate: AnnualRate, ticks: i64) -> BigInt {
         BigInt::from(rate.0 / self.common) * ticks
     }
 }
@@ -90,7 +90,7 @@ pub struct RoundingUnit {
 }
 
 /// Maximum decimals of the major unit in a rounding unit.
-const DECIMALS: u8 = 9;
+const ROUNDING_DECIMALS_MAX: u8 = 9;
 
 impl RoundingUnit {
     /// The currency's minor unit.
@@ -100,8 +100,8 @@ impl RoundingUnit {
     /// `None` if the text is not an amount, is zero, is finer than a billionth, or exceeds the maximum
     /// principal.
     pub fn parse(text: &str, decimals: u8) -> Option<RoundingUnit> {
-        let billionths = Money::parse(text, DECIMALS)?.get();
-        let divisor = 10_u128.checked_pow(u32::from(DECIMALS.checked_sub(decimals)?))?;
+        let billionths = Money::parse(text, ROUNDING_DECIMALS_MAX)?.get();
+        let divisor = 10_u128.checked_pow(u32::from(ROUNDING_DECIMALS_MAX.checked_sub(decimals)?))?;
         let is_in_range = billionths > 0 && billionths / divisor <= Money::PRINCIPAL_MAX.get();
         if !is_in_range {
             return None;
@@ -156,8 +156,10 @@ impl fmt::Display for AnnualRate {
     /// Formats the rate as the shortest decimal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
-        let (integer, decimals) =
-            (self.0.unsigned_abs() / u128::from(PARTS), self.0.unsigned_abs() % u128::from(PARTS));
+        let (integer, decimals) = (
+            self.0.unsigned_abs() / u128::from(RATE_UNITS_PER_PERCENT),
+            self.0.unsigned_abs() % u128::from(RATE_UNITS_PER_PERCENT),
+        );
         let decimals = format!("{decimals:015}");
         let decimals = decimals.trim_end_matches('0');
         if decimals.is_empty() {

@@ -3,12 +3,12 @@
 //! **Invariant.** The periods together earn the same as [`interest()`](crate::interest()) calculates for the
 //! whole lifetime. Tested here.
 
-use crate::accrual::{Earned, rates};
+use crate::accrual::{EarnedPeriodInterest, rates};
 use crate::fast_path;
-use crate::flow::{Flow, HalfMonth, NonEarningInterest};
+use crate::flow::{BalanceTimeline, HalfMonthBalance, NonEarningInterest};
 use crate::grid::first_of_month;
 use crate::interval::{DepositInterval, is_in_range};
-use crate::rate::Scale;
+use crate::rate::InterestDenominator;
 use crate::status::DepositStatus;
 use crate::terms::DepositTerms;
 use fen_terms::Day;
@@ -66,7 +66,7 @@ impl RunningDeposit<'_> {
 
     /// Returns the end of the period that starts on `from`, or `None` if interest is posted only at the end.
     pub fn end_after(&self, from: Day) -> Option<PeriodEnd> {
-        let flow = Flow::of([]);
+        let flow = BalanceTimeline::of([]);
         let interval = self.interval(&flow);
         let to = interval.posting_end_after(from)?;
         Some(PeriodEnd {
@@ -120,20 +120,27 @@ impl RunningDeposit<'_> {
             let adjusted = RunningDeposit { terms, opened_on, has_lowest_half_months };
             return adjusted.earned_separately(from, to, is_full_period, balances);
         }
-        if let Some(on_credit) = fast_path::earned(self.terms, (from, to), balances) {
+        if let Some(on_credit) = fast_path::interest_between(self.terms, (from, to), balances) {
             return Ok(EarnedInPeriod { on_credit, ..EarnedInPeriod::default() });
         }
-        let half_month = if self.has_lowest_half_months { HalfMonth::Lowest } else { HalfMonth::ByValueDate };
-        let flow = Flow::from_balances(balances.iter().copied(), half_month);
-        let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
+        let half_month = if self.has_lowest_half_months {
+            HalfMonthBalance::Lowest
+        } else {
+            HalfMonthBalance::ByValueDate
+        };
+        let flow = BalanceTimeline::from_balances(balances.iter().copied(), half_month);
+        let scale =
+            InterestDenominator::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
         let interval = self.interval(&flow);
-        let posted = interval
-            .posted(&interval.period(&scale, &flow, (from, to), is_full_period, 0)?, is_full_period)?;
-        let Earned { on_credit, on_overdraft } = posted.earned;
+        let posted = interval.calculate_posting(
+            &interval.period(&scale, &flow, (from, to), is_full_period, 0)?,
+            is_full_period,
+        )?;
+        let EarnedPeriodInterest { on_credit, on_overdraft } = posted.earned;
         Ok(EarnedInPeriod { on_credit, on_overdraft, tax: posted.tax })
     }
 
-    fn interval<'f>(&'f self, flow: &'f Flow) -> DepositInterval<'f> {
+    fn interval<'f>(&'f self, flow: &'f BalanceTimeline) -> DepositInterval<'f> {
         let Self { terms, opened_on, .. } = *self;
         let paid = NonEarningInterest::default();
         DepositInterval { terms, flow, from: opened_on, until: Day::MAX, earning: 0, settles: false, paid }
@@ -146,7 +153,7 @@ mod tests {
     use crate::{AnnualRate, Compounding, Deposit, Movement, Posting, PostingEvery, interest};
 
     /// Calculates a deposit's postings period by period, as the ledger does.
-    fn by_periods(
+    fn postings_period_by_period(
         terms: &DepositTerms,
         movements: &[(Day, i128)],
         opened_on: Day,
@@ -197,7 +204,7 @@ mod tests {
                     compounding,
                     ..DepositTerms::simple(AnnualRate::parse("3.65").unwrap())
                 };
-                let actual = by_periods(&terms, &movements, opened_on, until);
+                let actual = postings_period_by_period(&terms, &movements, opened_on, until);
                 let movements =
                     movements.map(|(on, amount)| Movement { on, amount, booked_on: None }).to_vec();
                 let deposit = Deposit { opened_on, through: until, closed_on: None, movements, terms };

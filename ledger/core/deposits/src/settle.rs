@@ -1,9 +1,9 @@
 //! Calculates a deposit's postings when it is held to maturity, withdrawn early, or left after maturity.
 
-use crate::accrual::{Earned, RoundingPeriod, simple_interest};
+use crate::accrual::{EarnedPeriodInterest, RoundingPeriod, simple_interest};
 use crate::count::Counting;
-use crate::flow::{Flow, NonEarningInterest};
-use crate::interval::{DepositInterval, IntervalResult, Posted, tax};
+use crate::flow::{BalanceTimeline, NonEarningInterest};
+use crate::interval::{DepositInterval, IntervalResult, PostedInterestAndTax, tax};
 use crate::posting::{Posting, PostingKind};
 use crate::rate::AnnualRate;
 use crate::status::DepositStatus;
@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 
 /// The funds from which withdrawals are taken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Withdrawals<'a> {
+pub(crate) enum WithdrawalSource<'a> {
     /// Paid non-earning interest first, then the principal. For savings, reversed payments are taken from
     /// neither.
     InterestFirst(&'a [TakenBack]),
@@ -28,11 +28,11 @@ pub(crate) enum Withdrawals<'a> {
     PrincipalOnly,
 }
 
-impl Withdrawals<'_> {
-    fn flow(self, movements: &[Movement]) -> Flow {
+impl WithdrawalSource<'_> {
+    fn flow(self, movements: &[Movement]) -> BalanceTimeline {
         match self {
-            Self::InterestFirst(reversals) => Flow::with_withdrawals(movements, reversals),
-            Self::Principal | Self::PrincipalOnly => Flow::of(movements.iter().copied()),
+            Self::InterestFirst(reversals) => BalanceTimeline::with_withdrawals(movements, reversals),
+            Self::Principal | Self::PrincipalOnly => BalanceTimeline::of(movements.iter().copied()),
         }
     }
 }
@@ -48,7 +48,7 @@ pub(crate) struct DepositPostings {
     pub(crate) on_overdraft: i128,
 }
 
-fn on_overdraft(postings: &[Posted]) -> i128 {
+fn total_overdraft_interest(postings: &[PostedInterestAndTax]) -> i128 {
     postings.iter().map(|posted| posted.earned.on_overdraft).sum()
 }
 
@@ -56,23 +56,23 @@ fn on_overdraft(postings: &[Posted]) -> i128 {
 pub(crate) fn postings(
     deposit: &Deposit,
     movements: &[Movement],
-    withdrawals: Withdrawals<'_>,
+    withdrawals: WithdrawalSource<'_>,
 ) -> Result<DepositPostings, DepositStatus> {
     let ends_on = deposit.ends_on();
     // Early withdrawal terms may also apply to savings, which never mature.
     let no_maturity = deposit.terms.early.map(|_| Day::MAX);
     let Some(matures_on) = deposit.matures_on().or(no_maturity) else {
         let flow = withdrawals.flow(movements);
-        let result = run(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
+        let result = calculate_interval(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
         return Ok(DepositPostings {
             lines: posting_lines(&result.postings),
-            on_overdraft: on_overdraft(&result.postings),
+            on_overdraft: total_overdraft_interest(&result.postings),
             withdrawn_interest: result.paid.withdrawn_interest,
         });
     };
-    let mut term = TermDeposit::calculate(deposit, movements, matures_on, withdrawals)?;
+    let mut term = TermDepositCalculation::calculate(deposit, movements, matures_on, withdrawals)?;
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
-        let terms = terms_after(&deposit.terms, after);
+        let terms = terms_after_maturity(&deposit.terms, after);
         let result = term.after_maturity(after, &terms, (matures_on, ends_on)).postings()?;
         term.lines.extend(posting_lines(&result.postings));
         term.withdrawn_interest.extend(result.paid.withdrawn_interest);
@@ -85,7 +85,7 @@ pub(crate) fn postings(
 }
 
 /// Nets the movements of each day.
-fn by_day(movements: &[Movement]) -> Vec<Movement> {
+fn net_movements_by_day(movements: &[Movement]) -> Vec<Movement> {
     let mut sums: BTreeMap<Day, i128> = BTreeMap::new();
     for movement in movements {
         *sums.entry(movement.on).or_default() += movement.amount;
@@ -176,9 +176,9 @@ pub(crate) fn separate_part_movement(deposit: &Deposit) -> Option<Movement> {
     is_separate.then_some(Movement { on, amount: part.saturating_neg(), booked_on: None })
 }
 
-fn run(
+fn calculate_interval(
     terms: &DepositTerms,
-    flow: &Flow,
+    flow: &BalanceTimeline,
     from: Day,
     until: Day,
     settles: bool,
@@ -188,7 +188,7 @@ fn run(
 
 fn interval<'a>(
     terms: &'a DepositTerms,
-    flow: &'a Flow,
+    flow: &'a BalanceTimeline,
     (from, until): (Day, Day),
     settles: bool,
 ) -> DepositInterval<'a> {
@@ -196,7 +196,7 @@ fn interval<'a>(
 }
 
 /// Returns the total interest of the postings before a day.
-fn sum_before(postings: &[Posted], day: Option<Day>) -> i128 {
+fn sum_before(postings: &[PostedInterestAndTax], day: Option<Day>) -> i128 {
     let before = postings.iter().filter(|posted| day.is_none_or(|day| posted.on < day));
     before.map(|posted| posted.earned.on_credit + posted.earned.on_overdraft).sum()
 }
@@ -204,16 +204,16 @@ fn sum_before(postings: &[Posted], day: Option<Day>) -> i128 {
 /// An interval of a term deposit with no early withdrawal.
 pub(crate) struct TermStage {
     /// The balances, as if the amounts withdrawn earlier had never been deposited.
-    flow: Flow,
+    flow: BalanceTimeline,
     /// The date range of the stage's postings. The last stage is open-ended.
     days: (Day, Option<Day>),
     /// The early withdrawal that ends the stage.
-    part: Option<EarlyPart>,
+    part: Option<EarlyWithdrawnAmount>,
 }
 
 /// An amount that was withdrawn early.
-pub(crate) struct EarlyPart {
-    flow: Flow,
+pub(crate) struct EarlyWithdrawnAmount {
+    flow: BalanceTimeline,
     /// The withdrawal date.
     pub(crate) on: Day,
     /// The amount withdrawn.
@@ -223,13 +223,13 @@ pub(crate) struct EarlyPart {
 }
 
 /// The calculation state of a term deposit up to maturity.
-pub(crate) struct TermDeposit<'a> {
+pub(crate) struct TermDepositCalculation<'a> {
     deposit: &'a Deposit,
     /// The maturity date, or the deposit's end date if that is earlier.
     until: Day,
     settles: bool,
     /// The balances still on deposit, as if the rest had never been deposited.
-    flow: Flow,
+    flow: BalanceTimeline,
     lines: Vec<Posting>,
     withdrawn_interest: Vec<(Day, i128)>,
     /// Paid interest that does not earn interest.
@@ -238,32 +238,35 @@ pub(crate) struct TermDeposit<'a> {
     stages: Vec<TermStage>,
 }
 
-impl<'a> TermDeposit<'a> {
+impl<'a> TermDepositCalculation<'a> {
     /// Calculates the deposit's whole term.
     pub(crate) fn calculate(
         deposit: &'a Deposit,
         movements: &[Movement],
         matures_on: Day,
-        withdrawals: Withdrawals<'_>,
+        withdrawals: WithdrawalSource<'_>,
     ) -> Result<Self, DepositStatus> {
         let withdrawals = match withdrawals {
-            Withdrawals::InterestFirst(_) => Withdrawals::InterestFirst(&[]),
-            Withdrawals::Principal | Withdrawals::PrincipalOnly => withdrawals,
+            WithdrawalSource::InterestFirst(_) => WithdrawalSource::InterestFirst(&[]),
+            WithdrawalSource::Principal | WithdrawalSource::PrincipalOnly => withdrawals,
         };
         let ends_on = deposit.ends_on();
         let until = ends_on.min(matures_on);
         // A specified early part belongs to a single withdrawal. Older behaviour versions keep their original
         // treatment.
         let keeps_movements_separate = deposit.terms.early.is_some_and(|early| early.part.is_some())
-            || withdrawals == Withdrawals::PrincipalOnly;
-        let movements =
-            if keeps_movements_separate { Cow::Borrowed(movements) } else { Cow::Owned(by_day(movements)) };
+            || withdrawals == WithdrawalSource::PrincipalOnly;
+        let movements = if keeps_movements_separate {
+            Cow::Borrowed(movements)
+        } else {
+            Cow::Owned(net_movements_by_day(movements))
+        };
         let (ordinary, early_withdrawals) = split_early_withdrawals(deposit, &movements, until, matures_on);
         // After a partial withdrawal from a term deposit, the rest continues to earn until maturity.
         let keeps_earning = deposit.terms.term.is_some() && deposit.terms.early.is_some();
         let is_fully_withdrawn =
             early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
-        let mut term = TermDeposit {
+        let mut term = TermDepositCalculation {
             deposit,
             until,
             settles: until == matures_on || is_fully_withdrawn || !keeps_earning,
@@ -282,15 +285,16 @@ impl<'a> TermDeposit<'a> {
     fn mature(
         &mut self,
         early_withdrawals: &[EarlyWithdrawal],
-        withdrawals: Withdrawals<'_>,
+        withdrawals: WithdrawalSource<'_>,
     ) -> Result<(), DepositStatus> {
         let opened_on = self.deposit.opened_on;
         let terms = &self.deposit.terms;
         // A specified early part always comes from the principal.
-        let withdraws_interest_first = matches!(withdrawals, Withdrawals::InterestFirst(_))
+        let withdraws_interest_first = matches!(withdrawals, WithdrawalSource::InterestFirst(_))
             && terms.compounding == Compounding::None
             && terms.early.is_none_or(|early| early.part.is_none());
-        let run_on = |flow: &Flow, settles| run(terms, flow, opened_on, self.until, settles);
+        let run_on =
+            |flow: &BalanceTimeline, settles| calculate_interval(terms, flow, opened_on, self.until, settles);
         let mut planned = run_on(&self.flow, self.settles)?;
         let (mut since, mut paid) = (opened_on, NonEarningInterest::default());
         for withdrawal in early_withdrawals {
@@ -303,15 +307,15 @@ impl<'a> TermDeposit<'a> {
             let withdrawn_interest = withdrawal
                 .amount
                 .filter(|_| withdraws_interest_first)
-                .map_or(0, |amount| paid.draw(withdrawal.on, amount));
+                .map_or(0, |amount| paid.withdraw_from_interest(withdrawal.on, amount));
             let balance = self.flow.at(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
             let mut amount = withdrawal.amount.map_or(balance, |amount| amount - withdrawn_interest);
             if amount > balance {
                 // Any amount beyond the principal is paid interest that has compounded.
                 let paid = match withdrawals {
-                    Withdrawals::InterestFirst(_) => self.lines.iter().map(Posting::signed).sum(),
-                    Withdrawals::Principal => i128::MAX,
-                    Withdrawals::PrincipalOnly => 0,
+                    WithdrawalSource::InterestFirst(_) => self.lines.iter().map(Posting::signed).sum(),
+                    WithdrawalSource::Principal => i128::MAX,
+                    WithdrawalSource::PrincipalOnly => 0,
                 };
                 if amount - balance > paid {
                     return Err(DepositStatus::PartTooLarge);
@@ -337,7 +341,7 @@ impl<'a> TermDeposit<'a> {
             self.lines.extend(settled);
             planned = planned_rest;
             let flow = core::mem::replace(&mut self.flow, rest);
-            let part = Some(EarlyPart { flow: part, on: withdrawal.on, amount, posted: before });
+            let part = Some(EarlyWithdrawnAmount { flow: part, on: withdrawal.on, amount, posted: before });
             self.stages.push(TermStage { flow, days, part });
         }
         let rest = planned.postings.iter().filter(|posted| posted.on >= since);
@@ -346,7 +350,7 @@ impl<'a> TermDeposit<'a> {
         }
         self.lines.extend(iter_posting_lines(rest));
         self.lines.sort_by_key(|line| line.on);
-        self.on_overdraft = on_overdraft(&planned.postings);
+        self.on_overdraft = total_overdraft_interest(&planned.postings);
         if early_withdrawals.last().is_none_or(|withdrawal| withdrawal.amount.is_some()) {
             self.stages.push(TermStage { flow: self.flow.clone(), days: (since, None), part: None });
         }
@@ -357,7 +361,7 @@ impl<'a> TermDeposit<'a> {
         Ok(())
     }
 
-    /// Returns the interval after maturity, under [`terms_after`]: simple interest, posted at the end.
+    /// Returns the interval after maturity, under [`terms_after_maturity`]: simple interest, posted at the end.
     fn after_maturity<'l>(
         &'l self,
         after_maturity: AfterMaturity,
@@ -380,7 +384,7 @@ impl<'a> TermDeposit<'a> {
 
 /// Returns the terms for a deposit that remains after maturity: those of a current account, counting actual
 /// days.
-fn terms_after(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
+fn terms_after_maturity(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
     let day_count = match terms.day_count {
         Counting::Months => Counting::Days(DayCount::Actual360),
         other @ Counting::Days(_) => other,
@@ -398,8 +402,11 @@ fn terms_after(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
 
 /// A callback that receives a period and its posting, along with the early withdrawal that it belongs to, if
 /// any.
-pub(crate) type PeriodVisitor<'a> =
-    &'a mut dyn FnMut(Option<&EarlyPart>, &RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
+pub(crate) type PeriodVisitor<'a> = &'a mut dyn FnMut(
+    Option<&EarlyWithdrawnAmount>,
+    &RoundingPeriod<'_>,
+    &PostedInterestAndTax,
+) -> Result<(), DepositStatus>;
 
 /// Visits each period of a deposit by value date, in posting order. Amounts withdrawn early have their own
 /// periods under the early withdrawal terms.
@@ -410,13 +417,17 @@ pub(crate) fn each_period(
 ) -> Result<(), DepositStatus> {
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
     let Some(matures_on) = deposit.matures_on().or(deposit.terms.early.map(|_| Day::MAX)) else {
-        let flow = Flow::with_withdrawals(&deposit.movements, reversals);
+        let flow = BalanceTimeline::with_withdrawals(&deposit.movements, reversals);
         interval(&deposit.terms, &flow, (opened_on, ends_on), true)
             .postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
-    let term =
-        TermDeposit::calculate(deposit, &deposit.movements, matures_on, Withdrawals::InterestFirst(&[]))?;
+    let term = TermDepositCalculation::calculate(
+        deposit,
+        &deposit.movements,
+        matures_on,
+        WithdrawalSource::InterestFirst(&[]),
+    )?;
     for TermStage { flow, days: (since, end), part } in &term.stages {
         interval(&deposit.terms, flow, (opened_on, term.until), term.settles).postings_with(
             &mut |period, posted| {
@@ -431,7 +442,7 @@ pub(crate) fn each_period(
         }
     }
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
-        let terms = terms_after(&deposit.terms, after);
+        let terms = terms_after_maturity(&deposit.terms, after);
         term.after_maturity(after, &terms, (matures_on, ends_on))
             .postings_with(&mut |period, posted| visit(None, period, posted))?;
     }
@@ -441,14 +452,14 @@ pub(crate) fn each_period(
 /// Returns the postings for an early withdrawal on which `before` has already been posted as interest.
 fn settle_early(
     deposit: &Deposit,
-    part: &Flow,
+    part: &BalanceTimeline,
     on: Day,
     amount: i128,
     before: i128,
 ) -> Result<Vec<Posting>, DepositStatus> {
     let Some(early) = deposit.terms.early else { return Ok(Vec::new()) };
     let terms = early_terms(&deposit.terms, early, (deposit.opened_on, on));
-    let earned = sum_before(&run(&terms, part, deposit.opened_on, on, true)?.postings, None);
+    let earned = sum_before(&calculate_interval(&terms, part, deposit.opened_on, on, true)?.postings, None);
     let difference = earned - before;
     let tax = tax(&deposit.terms, difference).ok_or(DepositStatus::AmountTooLarge)?;
     let penalty = forfeited_interest(deposit, early, on, amount)?;
@@ -496,14 +507,17 @@ fn forfeited_interest(deposit: &Deposit, early: Early, on: Day, amount: i128) ->
     simple_interest(&terms, amount, on, ticks).ok_or(DepositStatus::AmountTooLarge)
 }
 
-fn posting_lines(postings: &[Posted]) -> Vec<Posting> {
+fn posting_lines(postings: &[PostedInterestAndTax]) -> Vec<Posting> {
     iter_posting_lines(postings.iter()).collect()
 }
 
 /// Converts interest results to posting lines, omitting zero amounts.
-fn iter_posting_lines<'p>(postings: impl Iterator<Item = &'p Posted>) -> impl Iterator<Item = Posting> {
+fn iter_posting_lines<'p>(
+    postings: impl Iterator<Item = &'p PostedInterestAndTax>,
+) -> impl Iterator<Item = Posting> {
     let lines = postings.flat_map(|posted| {
-        let Posted { on, earned: Earned { on_credit, on_overdraft }, tax } = *posted;
+        let PostedInterestAndTax { on, earned: EarnedPeriodInterest { on_credit, on_overdraft }, tax } =
+            *posted;
         [
             Posting { on, what: PostingKind::Interest, amount: on_credit },
             Posting { on, what: PostingKind::Interest, amount: on_overdraft },

@@ -92,7 +92,7 @@ impl Deposit {
         if self.movements.iter().any(|movement| !lifetime.contains(&movement.on)) {
             return Err(DepositStatus::MovementOutOfRange);
         }
-        if self.corrections() > CORRECTIONS_MAX {
+        if self.recalculation_count() > CORRECTIONS_MAX {
             return Err(DepositStatus::TooManyCorrections);
         }
         let is_large = |amount: i128| amount.unsigned_abs() > Money::PRINCIPAL_MAX.get();
@@ -109,7 +109,7 @@ impl Deposit {
     }
 
     /// Returns the number of movements that trigger a recalculation of the deposit's lifetime.
-    fn corrections(&self) -> usize {
+    fn recalculation_count(&self) -> usize {
         let corrects = self.terms.backdated == Backdated::CorrectNow;
         let is_early = self.terms.early.is_some();
         let is_correction = |movement: &&Movement| {

@@ -13,7 +13,7 @@ fn early_withdrawal(method: EarlyWay) -> Early {
     Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None }
 }
 
-fn certificate(months: u16, annual_rate: &str) -> DepositTerms {
+fn certificate_of_deposit_terms(months: u16, annual_rate: &str) -> DepositTerms {
     DepositTerms { term: Some(Term::Months(months)), day_count: Counting::Months, ..simple(annual_rate) }
 }
 
@@ -24,7 +24,7 @@ fn partial_early_withdrawal_leaves_the_rest_unchanged() {
         part: Some(Money::new(400_000)),
         ..early_withdrawal(EarlyWay::OtherRate)
     };
-    let terms = DepositTerms { early: Some(withdrawal), ..certificate(12, "3") };
+    let terms = DepositTerms { early: Some(withdrawal), ..certificate_of_deposit_terms(12, "3") };
     let mut deposit = deposit(&[("2025-01-15", "10000")], "2025-01-15", "2026-01-15", &terms);
     deposit.closed_on = Some(day("2025-07-15"));
     let earned = interest(&deposit).unwrap();
@@ -45,7 +45,7 @@ fn early_withdrawal_claws_back_paid_interest() {
         early: Some(other),
         posting: every(PostingEvery::Year),
         compounding: Compounding::None,
-        ..certificate(36, "4")
+        ..certificate_of_deposit_terms(36, "4")
     };
     let earned = calculate_closed(&[("2023-03-10", "10000")], "2025-09-10", &terms);
     assert_eq!(
@@ -58,7 +58,8 @@ fn early_withdrawal_claws_back_paid_interest() {
 #[test]
 fn balance_earns_after_maturity() {
     let after = |on| Some(AfterMaturity { annual_rate: rate("0.36"), on });
-    let terms = DepositTerms { after_maturity: after(MaturedOn::Deposit), ..certificate(12, "3") };
+    let terms =
+        DepositTerms { after_maturity: after(MaturedOn::Deposit), ..certificate_of_deposit_terms(12, "3") };
     let postings = |terms: &DepositTerms| lines(&calculate(&[("2025-01-15", "10000")], "2026-03-20", terms));
     // 64 calendar days, as on a current account; counting by whole months would give 65.
     assert_eq!(postings(&terms), ["2026-01-15 interest 300.00", "2026-03-20 interest 6.40"]);

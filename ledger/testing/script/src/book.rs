@@ -89,7 +89,7 @@ impl Subject for BookSubject {
         self.book.loan_security(id)
     }
     fn report(&mut self, report: Report) -> ReportResults {
-        report.answer(&self.book)
+        report.compute_results(&self.book)
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.book.deposit(account)

@@ -39,7 +39,7 @@ use fen_book::loan::view::LoanView;
 use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, QueryFilter, Reply, Timestamp};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LOAN_OPS;
-use fen_json::products::rate_per;
+use fen_json::products::rate_period_name;
 use serde_json::{Map, Value};
 use std::path::Path;
 
@@ -281,7 +281,7 @@ impl Runner<'_> {
         let name = args.required("the loan's name")?;
         let loan = self.view(name)?;
         let cost = loan.annual_cost().map_or_else(|| "nothing".to_owned(), |cost| format!("{cost} % a year"));
-        let (percent, per) = (loan.rate.percent, rate_per(loan.rate.basis));
+        let (percent, per) = (loan.rate.percent, rate_period_name(loan.rate.basis));
         self.output.push(output::line(name, &format!("{percent} % a {per}, costs {cost}")));
         Ok(())
     }

@@ -139,7 +139,7 @@ impl Subject for FaultyDiskSubject {
         self.ledger().look(move |book| book.loan_security(id)).unwrap()
     }
     fn report(&mut self, report: Report) -> ReportResults {
-        self.ledger().look(move |book| report.answer(book)).unwrap()
+        self.ledger().look(move |book| report.compute_results(book)).unwrap()
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.ledger().look(move |book| book.deposit(account)).unwrap()
@@ -203,7 +203,7 @@ impl Subject for InMemorySubject {
         self.0.look(move |book| book.loan_security(id)).unwrap()
     }
     fn report(&mut self, report: Report) -> ReportResults {
-        self.0.look(move |book| report.answer(book)).unwrap()
+        self.0.look(move |book| report.compute_results(book)).unwrap()
     }
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         self.0.look(move |book| book.deposit(account)).unwrap()

@@ -29,7 +29,7 @@ fn assert_same_books(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
     assert_eq!(book.portfolio(), expected.portfolio());
     assert_eq!(book.model_performance(), expected.model_performance());
     let figures = |shard: &Shard| {
-        shard.book().collections().figures(
+        shard.book().collections().monthly_report_totals(
             (&LoanFilter::default(), GroupBy::Total),
             (Day::MIN, Day::MAX),
             true,

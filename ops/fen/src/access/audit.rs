@@ -3,16 +3,16 @@
 use super::{send_request, unexpected_reply};
 use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::print::{Column, table};
 use clap::Args;
 use fen_access::audit::{AuditEntry, AuditQuery};
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Operation, Principal};
 use fen_terms::Day;
 
 /// Maximum number of lines in one node's response.
-const LINES_MAX: usize = 10_000;
+const AUDIT_LINES_PER_NODE_MAX: usize = 10_000;
 
 /// Show the audit trail: who did what, and what was denied.
 #[derive(Args, Debug)]
@@ -26,7 +26,7 @@ pub(crate) struct Arguments {
     #[arg(long, value_name = "NAME")]
     who: Option<Principal>,
     /// Only this operation, such as `write_off`.
-    #[arg(long, value_name = "OPERATION", value_parser = operation)]
+    #[arg(long, value_name = "OPERATION", value_parser = parse_operation)]
     op: Option<Operation>,
     /// Only entries about this customer, account, loan, transfer, file or certificate: the number, or "loan 17".
     #[arg(long, value_name = "WHAT", default_value = "", hide_default_value = true)]
@@ -35,10 +35,10 @@ pub(crate) struct Arguments {
     #[arg(long)]
     changes: bool,
     /// From this day, UTC.
-    #[arg(long, value_name = "DAY", value_parser = day)]
+    #[arg(long, value_name = "DAY", value_parser = parse_day)]
     from: Option<Day>,
     /// Up to and including this day, UTC.
-    #[arg(long, value_name = "DAY", value_parser = day)]
+    #[arg(long, value_name = "DAY", value_parser = parse_day)]
     to: Option<Day>,
     /// Show at most this many of the latest lines from each node.
     #[arg(long, default_value_t = 1_000)]
@@ -47,7 +47,7 @@ pub(crate) struct Arguments {
     reach: ClusterArgs,
 }
 
-fn operation(text: &str) -> Result<Operation, String> {
+fn parse_operation(text: &str) -> Result<Operation, String> {
     let valid_names =
         || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
     Operation::from_name(text)
@@ -57,20 +57,22 @@ fn operation(text: &str) -> Result<Operation, String> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     // A response is limited in size. Zero requests the maximum.
-    let limit = if arguments.limit == 0 { LINES_MAX } else { arguments.limit }.min(LINES_MAX - 1);
+    let limit = if arguments.limit == 0 { AUDIT_LINES_PER_NODE_MAX } else { arguments.limit }
+        .min(AUDIT_LINES_PER_NODE_MAX - 1);
     let date = |day: Option<Day>| day.map(|day| day.to_string()).unwrap_or_default();
     let query = AuditQuery {
         who: arguments.who.as_ref().map(Principal::to_string).unwrap_or_default(),
         op: arguments.op.map_or("", Operation::name).to_owned(),
         from: date(arguments.from),
         to: date(arguments.to),
-        about: id(&arguments.about).map_or_else(|_| arguments.about.clone(), |number| number.to_string()),
+        about: parse_id_or_iban(&arguments.about)
+            .map_or_else(|_| arguments.about.clone(), |number| number.to_string()),
         changes: arguments.changes,
         // Request one extra line to detect whether there are more.
         limit: limit + 1,
     };
     let AuditResults { mut entries, failed_nodes, has_more } =
-        block_on(gather(&arguments.reach, query, limit))?;
+        block_on(fetch_audit_lines(&arguments.reach, query, limit))?;
     entries.sort_by(|left, right| left.at.cmp(&right.at));
     let text = if json {
         let lines: Result<Vec<String>, _> = entries.iter().map(serde_json::to_string).collect();
@@ -122,10 +124,14 @@ struct AuditResults {
     has_more: bool,
 }
 
-async fn gather(connection: &ClusterArgs, query: AuditQuery, limit: usize) -> Result<AuditResults, Failure> {
+async fn fetch_audit_lines(
+    connection: &ClusterArgs,
+    query: AuditQuery,
+    limit: usize,
+) -> Result<AuditResults, Failure> {
     let status = connection.client()?.status().await.map_err(failure)?;
     let mut results = AuditResults::default();
-    let request = Request::Audit(query);
+    let request = AccessControlRequest::Audit(query);
     for node in status.nodes {
         let reply = match connection.probe_client(&node.client_address) {
             Ok(client) => send_request(&client, &request).await,

@@ -44,7 +44,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let request = arguments.request.as_deref();
     let request = request.map(|path| std::fs::read_to_string(path).map_err(|error| read_error(path, error)));
     let request = request.transpose()?;
-    let out = arguments.out.clone().unwrap_or_else(|| principal.short().replace('/', "-").into());
+    let out = arguments.out.clone().unwrap_or_else(|| principal.short_name().replace('/', "-").into());
     let ca = CaDirectory::open(&arguments.authority).map_err(with_help)?;
     ca.issue_principal(principal, request.as_deref(), &out, *days).map_err(with_help)?;
     let out_dir = out.display().to_string();

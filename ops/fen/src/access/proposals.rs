@@ -1,13 +1,13 @@
 //! `fen proposals` and `fen approve`: requests awaiting maker-checker approval.
 
-use super::{command, send_request, unexpected_reply};
+use super::{execute_and_print, send_request, unexpected_reply};
 use crate::connect::{ClusterArgs, block_on};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print::{Column, table};
 use clap::Args;
 use fen_access::audit::format_timestamp;
-use fen_access::request::{AccessReply, ProposalEffect, ProposalView, Request};
+use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// List proposals: requests that wait for a second person's approval.
@@ -32,7 +32,7 @@ pub(crate) struct Arguments {
   fen approve 17 --endpoint 127.0.0.1:7001 --certificates li
 
 You need a role that allows the operation yourself, and must not be the person who requested it.")]
-pub(crate) struct Approve {
+pub(crate) struct ApproveProposalArguments {
     /// The proposal's number, as `fen proposals` lists it.
     id: u64,
     /// Withdraw the proposal instead of approving it.
@@ -47,8 +47,9 @@ fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn all(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
-    let reply = block_on(async { send_request(&connection.client()?, &Request::Proposals).await })?;
+fn fetch_proposals(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
+    let reply =
+        block_on(async { send_request(&connection.client()?, &AccessControlRequest::Proposals).await })?;
     let AccessReply::Proposals(proposals) = reply else { return Err(unexpected_reply()) };
     Ok(proposals)
 }
@@ -56,7 +57,7 @@ fn all(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failure> {
 /// Runs `fen proposals`.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let now = now_ms();
-    let mut proposals = all(&arguments.reach)?;
+    let mut proposals = fetch_proposals(&arguments.reach)?;
     proposals.retain(|view| arguments.all || view.proposal.status_at(now) == "waiting");
     if json {
         let output: Vec<serde_json::Value> = proposals
@@ -111,7 +112,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         if !view.effects.is_empty() {
             output = output
                 + &translate_paragraph!("cli-proposals-proposal-would-change", proposal = id)
-                + &effects(&view.effects);
+                + &format_effects(&view.effects);
         }
     }
     print_stdout(&output)?;
@@ -119,31 +120,31 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Formats a proposal's effects, one per line.
-fn effects(effects: &[ProposalEffect]) -> String {
+fn format_effects(effects: &[ProposalEffect]) -> String {
     let line =
         |effect: &ProposalEffect| format!("  {}: {} -> {}\n", effect.what, effect.before, effect.after);
     effects.iter().map(line).collect()
 }
 
 /// Runs `fen approve`.
-pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> {
-    let Approve { id, withdraw, reach: connection } = arguments;
+pub(crate) fn approve(arguments: &ApproveProposalArguments, json: bool) -> Result<Exit, Failure> {
+    let ApproveProposalArguments { id, withdraw, reach: connection } = arguments;
     if *withdraw {
-        return command(
+        return execute_and_print(
             connection,
-            &Request::Withdraw { id: *id },
+            &AccessControlRequest::Withdraw { id: *id },
             &translate!("cli-proposals-proposal-proposal-withdrawn", proposal = id),
             json,
         );
     }
-    let view = all(connection)?.into_iter().find(|view| view.proposal.id == *id);
+    let view = fetch_proposals(connection)?.into_iter().find(|view| view.proposal.id == *id);
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
         Failure::rejected(translate!("cli-proposals-proposal-does-not-exist", proposal = id))
             .help(text!("cli-proposals-fen-proposals-lists-pending-proposals"))
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.
-    let request = Request::Release { id: *id, hash: proposal.hash() };
+    let request = AccessControlRequest::Release { id: *id, hash: proposal.hash() };
     let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     print_stdout(&if json {
@@ -155,7 +156,7 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
             operation = proposal.operation,
             by = proposal.by,
             proposal = proposal.text
-        ) + &effects(&changes)
+        ) + &format_effects(&changes)
     })?;
     Ok(Exit::Done)
 }

@@ -2,8 +2,8 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::id;
-use crate::order::{account, amount, money, next_step, print_outcome, require_success};
+use crate::ids::parse_id_or_iban;
+use crate::order::{format_money, next_step, parse_amount, print_outcome, require_account, require_success};
 use crate::print;
 use clap::Args;
 use fen_workflows::order::set_limit;
@@ -17,7 +17,7 @@ use fen_workflows::order::set_limit;
 An existing overdraft is not affected. Exit codes: 0 set, 1 rejected.")]
 pub(crate) struct Arguments {
     /// The account's id.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The overdraft limit, such as 500.00.
     #[arg(value_name = "AMOUNT")]
@@ -29,15 +29,15 @@ pub(crate) struct Arguments {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let ledger = account(connection.as_ref(), arguments.account)?.ledger.get();
-    let minor_units = amount(&arguments.amount, ledger)?;
+    let ledger = require_account(connection.as_ref(), arguments.account)?.ledger.get();
+    let minor_units = parse_amount(&arguments.amount, ledger)?;
     let outcome = set_limit(connection.as_ref(), arguments.account, minor_units)?;
     let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
-    let name = print::id(arguments.account);
+    let name = print::format_id(arguments.account);
     let message = translate!(
         "cli-account-account-may-be-overdrawn-by",
         account = name,
-        amount = money(ledger, minor_units),
+        amount = format_money(ledger, minor_units),
         next_step = next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
     );
     print_outcome(&outcome, &[("account_id", arguments.account)], &message, json)

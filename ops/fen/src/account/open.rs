@@ -2,8 +2,8 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::id;
-use crate::order::{amount, money, new_number, next_step, print_outcome, require_success};
+use crate::ids::parse_id_or_iban;
+use crate::order::{format_money, new_account_id, next_step, parse_amount, print_outcome, require_success};
 use crate::print;
 use clap::Args;
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
@@ -20,10 +20,10 @@ use fen_workflows::order::open_account;
 Safe to repeat with the same id and options. Exit codes: 0 the account is open, 1 rejected.")]
 pub(crate) struct Arguments {
     /// The account's id [default: a new one, which is printed].
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: Option<u128>,
     /// The currency's ISO 4217 code, such as CNY.
-    #[arg(long, value_name = "CODE", value_parser = currency)]
+    #[arg(long, value_name = "CODE", value_parser = parse_currency)]
     currency: Currency,
     /// The bank's own code for this kind of account.
     #[arg(long, value_name = "CODE", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..))]
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     books: LedgerArguments,
 }
 
-fn currency(code: &str) -> Result<Currency, String> {
+fn parse_currency(code: &str) -> Result<Currency, String> {
     let currency = Currency::from_code(&code.to_uppercase());
     let currency = currency.ok_or_else(|| {
         translate!("cli-account-is-not-iso-4217-code-such", code, listed_on = Currency::LISTED_ON)
@@ -54,11 +54,11 @@ fn currency(code: &str) -> Result<Currency, String> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let ledger = arguments.currency.number();
-    let overdraft = arguments.overdraft.as_deref().map(|text| amount(text, ledger)).transpose()?;
+    let overdraft = arguments.overdraft.as_deref().map(|text| parse_amount(text, ledger)).transpose()?;
     let connection = arguments.books.open_or_create()?;
     let id = match arguments.account {
         Some(id) => id,
-        None => new_number(|id| Ok(connection.account(AccountId::new(id))?.is_some()))?,
+        None => new_account_id(|id| Ok(connection.account(AccountId::new(id))?.is_some()))?,
     };
     let account = Account {
         id: AccountId::new(id),
@@ -69,17 +69,17 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let mut limit = String::new();
     if let Some(overdraft) = overdraft {
-        limit = translate!("cli-account-may-be-overdrawn-by", overdraft = money(ledger, overdraft));
+        limit = translate!("cli-account-may-be-overdrawn-by", overdraft = format_money(ledger, overdraft));
     }
     let outcome = require_success(open_account(connection.as_ref(), account, overdraft)?)?;
-    let name = print::id(id);
+    let name = print::format_id(id);
     if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been changed since the account was opened.
         let current_limit =
             connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
         limit = translate!(
             "cli-account-may-be-overdrawn-by-change-this",
-            current_limit = money(ledger, current_limit)
+            current_limit = format_money(ledger, current_limit)
         );
     }
     let message = translate!(

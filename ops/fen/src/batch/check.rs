@@ -4,8 +4,10 @@
 //! loans are looked up, and its items are compared with previously submitted files.
 
 use super::check_output::{check_text, json};
-use super::location::Bank;
-use super::{BatchLocation, FileArguments, file_failure, progress_bar_for, rules, show_progress};
+use super::location::LedgerWithPaymentFiles;
+use super::{
+    BatchLocation, FileArguments, file_failure, load_processing_rules, progress_bar_for, show_progress,
+};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
@@ -33,7 +35,7 @@ pub(super) struct Arguments {
 
 impl Arguments {
     /// Opens the ledger to check against, if one is specified.
-    fn bank(&self) -> Result<Option<Bank>, Failure> {
+    fn bank(&self) -> Result<Option<LedgerWithPaymentFiles>, Failure> {
         if self.books.is_missing() {
             return Ok(None);
         }
@@ -45,12 +47,13 @@ impl Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure> {
     let FileArguments { file: path, message_id, .. } = &arguments.file;
-    let (processing_rules, bank) = (rules(arguments.file.rules.as_deref())?, arguments.bank()?);
+    let (processing_rules, bank) =
+        (load_processing_rules(arguments.file.rules.as_deref())?, arguments.bank()?);
     let bar = progress_bar_for(path);
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
     let check = match &bank {
         Some(bank) => {
-            bank.files().with_progress(&on_step).check(path, &processing_rules, message_id.as_deref())
+            bank.files().with_progress(&on_step).dry_run(path, &processing_rules, message_id.as_deref())
         }
         None => check_offline(path, &processing_rules, message_id.as_deref(), &mut |bytes| bar.inc(bytes)),
     };

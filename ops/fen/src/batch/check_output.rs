@@ -1,17 +1,17 @@
 //! The output of `fen batch check` and `submit` about a file, before any of it is executed.
 
-use super::output::day;
+use super::output::format_day_number;
 use crate::i18n;
 use crate::print::{count, decimal, plural};
 use data_encoding::HEXLOWER;
 use fen_book::payment_files::BatchState;
-use fen_payments::booking_dates::MoveReason;
-use fen_payments::booking_dates::MovedItems;
+use fen_payments::booking_dates::DateShiftReason;
+use fen_payments::booking_dates::RescheduledItems;
 use fen_payments::file_store::{FileInspection, format_sum};
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{Duplicate, Duplicates};
-use fen_payments::values::{currency_code, money};
-use fen_workflows::files::Check;
+use fen_payments::values::{currency_code, format_money};
+use fen_workflows::files::FileCheckResult;
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -23,18 +23,17 @@ fn item_errors_json(errors: &[ItemErrorEntry]) -> Vec<Value> {
 }
 
 /// Formats a check result as a JSON object.
-pub(super) fn json(check: &Check) -> String {
+pub(super) fn json(check: &FileCheckResult) -> String {
     let (checked, file) = (&check.inspection.checked, &check.inspection.file);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let repeated = check.repeats.samples.iter().map(|repeat| {
-        json!({"position": repeat.position, "id": repeat.id, "amount": money(repeat.amount, repeat.ledger),
-            "earlier_message_id": repeat.earlier_message_id, "earlier_amount": money(repeat.earlier_amount, repeat.ledger),
+        json!({"position": repeat.position, "id": repeat.id, "amount": format_money(repeat.amount, repeat.ledger),
+            "earlier_message_id": repeat.earlier_message_id, "earlier_amount": format_money(repeat.earlier_amount, repeat.ledger),
             "is_paid": repeat.is_paid})
     });
-    let new_items =
-        check.repeats.new_samples.iter().map(
-            |new| json!({"position": new.position, "id": new.id, "amount": money(new.amount, new.ledger)}),
-        );
+    let new_items = check.repeats.new_samples.iter().map(
+        |new| json!({"position": new.position, "id": new.id, "amount": format_money(new.amount, new.ledger)}),
+    );
     let line = json!({
         "message_id": file.message_id,
         "initiator": file.initiator,
@@ -46,7 +45,7 @@ pub(super) fn json(check: &Check) -> String {
         "sum": format_sum(file, file.sum),
         "currency": currency_code(file.ledger.get()),
         "needs_release": file.needs_release,
-        "first_on": day(file.first_on.get()),
+        "first_on": format_day_number(file.first_on.get()),
         "faults": checked.errors,
         "ids_twice": checked.duplicates.len(),
         "named": item_errors_json(&checked.listed_errors),
@@ -64,8 +63,8 @@ pub(super) fn json(check: &Check) -> String {
 }
 
 /// Formats the items that are booked on a different day than the file specifies.
-pub(super) fn moved_json(moved: &[MovedItems]) -> Value {
-    let one = |moved: &MovedItems| {
+pub(super) fn moved_json(moved: &[RescheduledItems]) -> Value {
+    let one = |moved: &RescheduledItems| {
         json!({"stated": moved.requested_on.to_string(), "booked_on": moved.booked_on.map(|day| day.to_string()),
             "items": moved.items, "why": moved.reason.name()})
     };
@@ -73,7 +72,7 @@ pub(super) fn moved_json(moved: &[MovedItems]) -> Value {
 }
 
 /// Formats a check result as text.
-pub(super) fn check_text(path: &Path, check: &Check) -> String {
+pub(super) fn check_text(path: &Path, check: &FileCheckResult) -> String {
     let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
     let sums: Vec<String> =
@@ -103,7 +102,8 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
     if file.needs_release {
         push_line(text!("cli-batch-it-needs-approval-by-second-person"));
     }
-    if let Some(day) = day(file.first_on.get()).filter(|_| file.first_on.get() > today.number()) {
+    if let Some(day) = format_day_number(file.first_on.get()).filter(|_| file.first_on.get() > today.number())
+    {
         let requested = checked.first_on.unwrap_or(today);
         let reason = if requested <= today { text!("cli-batch-cut-off-has-passed-or-today") } else { "" };
         push_line(&translate!("cli-batch-its-first-items-are-due-on", day, reason));
@@ -159,7 +159,7 @@ pub(super) fn repeats_text(repeats: &Duplicates) -> String {
             out += &changed_amount_text(repeat);
             continue;
         }
-        let (amount, currency) = (money(repeat.amount, repeat.ledger), currency_code(repeat.ledger));
+        let (amount, currency) = (format_money(repeat.amount, repeat.ledger), currency_code(repeat.ledger));
         let payment_state =
             if repeat.is_paid { text!("cli-batch-paid-by") } else { text!("cli-batch-to-be-paid-by") };
         out += &translate_on_new_line!(
@@ -188,7 +188,8 @@ pub(super) fn repeats_text(repeats: &Duplicates) -> String {
 
 /// Formats the line for an item whose amount differs from the one already paid.
 fn changed_amount_text(repeat: &Duplicate) -> String {
-    let [before, amount] = [repeat.earlier_amount, repeat.amount].map(|amount| money(amount, repeat.ledger));
+    let [before, amount] =
+        [repeat.earlier_amount, repeat.amount].map(|amount| format_money(amount, repeat.ledger));
     let (position, id, earlier) = (repeat.position, &repeat.id, &repeat.earlier_message_id);
     let currency = currency_code(repeat.ledger);
     if repeat.is_paid {
@@ -219,7 +220,7 @@ fn new_items_text(repeats: &Duplicates) -> String {
     let total = repeats.new_count;
     let mut out = translate!("cli-batch-total-new", total = count(total));
     for new in &repeats.new_samples {
-        let (amount, currency) = (money(new.amount, new.ledger), currency_code(new.ledger));
+        let (amount, currency) = (format_money(new.amount, new.ledger), currency_code(new.ledger));
         out += &translate_on_new_line!(
             "cli-batch-item-item-id-amount-currency",
             item = new.position,
@@ -251,7 +252,7 @@ pub(super) fn skipped_text(repeats: &Duplicates) -> String {
     format!("{out}\n{}\n", new_items_text(repeats))
 }
 
-fn moved_lines(validated: &FileInspection, moved: &[MovedItems]) -> Vec<String> {
+fn moved_lines(validated: &FileInspection, moved: &[RescheduledItems]) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(day) = validated.starts_on {
         lines.push(translate!("cli-batch-ledger-has-no-business-date-yet", day));
@@ -259,9 +260,9 @@ fn moved_lines(validated: &FileInspection, moved: &[MovedItems]) -> Vec<String> 
     lines.extend(moved.iter().map(|moved| {
         let (items, specified) = (count(moved.items), moved.requested_on);
         let reason = match moved.reason {
-            MoveReason::Past => text!("cli-batch-that-day-is-in-past"),
-            MoveReason::CutOff => text!("cli-batch-cut-off-of-that-day-has-passed"),
-            MoveReason::NonBusinessDay => text!("cli-batch-that-day-is-not-business-day"),
+            DateShiftReason::Past => text!("cli-batch-that-day-is-in-past"),
+            DateShiftReason::CutOff => text!("cli-batch-cut-off-of-that-day-has-passed"),
+            DateShiftReason::NonBusinessDay => text!("cli-batch-that-day-is-not-business-day"),
         };
         match moved.booked_on {
             Some(day) if moved.items == 1 => {
@@ -280,6 +281,6 @@ fn moved_lines(validated: &FileInspection, moved: &[MovedItems]) -> Vec<String> 
 }
 
 /// Formats the items that are booked on a different day than the file specifies, one line per group.
-pub(super) fn moved_text(validated: &FileInspection, moved: &[MovedItems]) -> String {
+pub(super) fn moved_text(validated: &FileInspection, moved: &[RescheduledItems]) -> String {
     moved_lines(validated, moved).iter().fold(String::new(), |out, line| out + line + "\n")
 }

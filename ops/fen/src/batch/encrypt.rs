@@ -32,9 +32,11 @@ pub(super) struct Arguments {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    let in_data_dir = arguments.data.as_ref().map(|data| data.join(super::location::FILES));
-    let directory =
-        in_data_dir.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::location::FILES.into());
+    let in_data_dir =
+        arguments.data.as_ref().map(|data| data.join(super::location::DEFAULT_PAYMENT_FILES_DIR));
+    let directory = in_data_dir
+        .or_else(|| arguments.files.clone())
+        .unwrap_or_else(|| super::location::DEFAULT_PAYMENT_FILES_DIR.into());
     let io_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{}: {error}", directory.display()))
             .help(text!("cli-batch-check-that-this-is-key-they-were"))

@@ -4,10 +4,10 @@
 //! accounts and amounts.
 
 use super::location::BatchLocation;
-use super::{entry_failure, find};
+use super::{entry_failure, find_batch_entry};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
-use fen_workflows::files::EraseResult;
+use fen_workflows::files::EraseRemittanceTextsResult;
 
 /// Erase names, IBANs and remittance information of a finished file.
 #[derive(Args, Debug)]
@@ -33,7 +33,7 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
-    let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
+    let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     if !entry.state.has_ended() {
         return Err(Failure::rejected(translate!(
             "cli-batch-is-not-finished",
@@ -41,7 +41,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         ))
         .help(text!("cli-batch-erase-it-once-fen-batch-status-shows")));
     }
-    let erased = bank.files().erase(&entry, arguments.item.as_deref());
+    let erased = bank.files().erase_remittance_texts(&entry, arguments.item.as_deref());
     let erased = erased.map_err(|error| entry_failure(&entry, error))?;
     print_erased(
         &erased,
@@ -53,7 +53,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 /// Prints the result of erasing the texts of the named file or instruction.
 pub(super) fn print_erased(
-    erased: &EraseResult,
+    erased: &EraseRemittanceTextsResult,
     (field, name): (&str, &str),
     not_found_message: &str,
     json: bool,

@@ -6,7 +6,7 @@
 //! Rejection reasons and the amounts collected by later attempts: `fen batch result` reports those from the
 //! file's own outcomes. Tested in `ops/fen/tests/batch.rs`.
 
-use super::find;
+use super::find_batch_entry;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -41,12 +41,12 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.books.open_with_files(None)?;
-    let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
+    let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     let item = Item { end_to_end_id: arguments.end_to_end_id.clone(), ..Item::default() };
     if item.id_in_file().is_none() {
         return Err(Failure::usage(text!("cli-batch-end-to-end-id-does-not-identify")));
     }
-    let id = FileIds::from_key(entry.file.key).item(&item, 0);
+    let id = FileIds::from_key(entry.file.key).item_id(&item, 0);
     let found = bank.books.transfer(TransferId::new(id))?;
     let loan = found.as_ref().and_then(|transfer| Some((loan_posting(transfer)?, transfer.user_data_128)));
     let text = if json {

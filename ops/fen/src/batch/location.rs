@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The default directory for files that are submitted to a cluster.
-pub(super) const FILES: &str = "batches";
+pub(super) const DEFAULT_PAYMENT_FILES_DIR: &str = "batches";
 
 /// The location of the ledger and its payment files.
 #[derive(Args, Clone, Debug)]
@@ -26,17 +26,20 @@ pub(crate) struct BatchLocation {
 }
 
 /// A ledger connection and its directory of payment files.
-pub(crate) struct Bank {
+pub(crate) struct LedgerWithPaymentFiles {
     pub(crate) books: Arc<dyn Connection>,
     directory: PathBuf,
     /// The command-line arguments that identify the ledger, for commands printed for copy and paste.
     pub(crate) arguments: String,
 }
 
-impl Bank {
+impl LedgerWithPaymentFiles {
     /// Pairs a ledger with the payment files in its data directory, or in the default directory.
     pub(crate) fn with_default_directory(books: Arc<dyn Connection>, data: Option<&Path>) -> Self {
-        let directory = data.map_or_else(|| PathBuf::from(FILES), |data| data.join(FILES));
+        let directory = data.map_or_else(
+            || PathBuf::from(DEFAULT_PAYMENT_FILES_DIR),
+            |data| data.join(DEFAULT_PAYMENT_FILES_DIR),
+        );
         Self { books, directory, arguments: String::new() }
     }
 
@@ -54,13 +57,13 @@ impl Bank {
 impl LedgerArguments {
     /// Opens an existing ledger and the payer-supplied texts of its payment files.
     pub(crate) fn open_with_texts(&self) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
-        let bank = Bank::with_default_directory(self.open()?, self.directory());
+        let bank = LedgerWithPaymentFiles::with_default_directory(self.open()?, self.directory());
         let texts = bank.files().remittance_store();
         Ok((bank.books, texts))
     }
 
     /// Opens an existing ledger with its payment files.
-    pub(crate) fn open_with_files(&self, files: Option<PathBuf>) -> Result<Bank, Failure> {
+    pub(crate) fn open_with_files(&self, files: Option<PathBuf>) -> Result<LedgerWithPaymentFiles, Failure> {
         BatchLocation::from(self.clone()).with_files(files).open_existing()
     }
 }
@@ -78,12 +81,12 @@ impl BatchLocation {
     }
 
     /// Opens the ledger, creating its data directory if necessary.
-    pub(crate) fn open(&self) -> Result<Bank, Failure> {
+    pub(crate) fn open(&self) -> Result<LedgerWithPaymentFiles, Failure> {
         self.connect(open)
     }
 
     /// Opens an existing ledger.
-    pub(crate) fn open_existing(&self) -> Result<Bank, Failure> {
+    pub(crate) fn open_existing(&self) -> Result<LedgerWithPaymentFiles, Failure> {
         self.connect(open_existing)
     }
 
@@ -93,19 +96,22 @@ impl BatchLocation {
         self.at.directory().is_none()
     }
 
-    fn connect(&self, open: impl FnOnce(&Path) -> Result<Ledger, Failure>) -> Result<Bank, Failure> {
+    fn connect(
+        &self,
+        open: impl FnOnce(&Path) -> Result<Ledger, Failure>,
+    ) -> Result<LedgerWithPaymentFiles, Failure> {
         let books: Arc<dyn Connection> = match self.at.location() {
             crate::books::LedgerLocation::Directory(data) => Arc::new(open(data)?),
             crate::books::LedgerLocation::Cluster(connect) => {
                 Arc::new(cluster_for_long_work(&connect)?.in_order())
             }
         };
-        let default_bank = Bank::with_default_directory(books, self.at.directory());
+        let default_bank = LedgerWithPaymentFiles::with_default_directory(books, self.at.directory());
         let files_argument = self
             .files
             .as_ref()
             .map(|files| format!(" --files {}", shell_quote(&files.display().to_string())));
-        Ok(Bank {
+        Ok(LedgerWithPaymentFiles {
             directory: self.files.clone().unwrap_or(default_bank.directory),
             arguments: self.at.arguments() + &files_argument.unwrap_or_default(),
             books: default_bank.books,

@@ -12,12 +12,12 @@ use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-pub(super) fn day(number: i32) -> Option<String> {
+pub(super) fn format_day_number(number: i32) -> Option<String> {
     Day::from_number(number).filter(|_| number != 0).map(|day| day.to_string())
 }
 
 /// Formats one file as a JSON object.
-fn entry(entry: &BatchEntry) -> Value {
+fn entry_json(entry: &BatchEntry) -> Value {
     let file = &entry.file;
     json!({
         "message_id": file.message_id,
@@ -31,7 +31,7 @@ fn entry(entry: &BatchEntry) -> Value {
         "taken": entry.progress.taken,
         "taken_sum": format_sum(file, entry.progress.taken_sum),
         "refused": entry.progress.refused,
-        "next_on": if entry.state == BatchState::Waits { day(entry.next_on.get()) } else { None },
+        "next_on": if entry.state == BatchState::Waits { format_day_number(entry.next_on.get()) } else { None },
         "submitted_by": file.submitted_by,
         "released_by": entry.released_by,
         "cancelled_by": entry.cancelled_by,
@@ -59,7 +59,7 @@ fn throughput(entry: &BatchEntry) -> Option<(f64, f64)> {
 }
 
 /// Formats a file's total with its currency, or returns an empty string if it is hidden from the caller.
-fn sum(file: &BatchFile) -> String {
+fn format_file_total(file: &BatchFile) -> String {
     let ledger = file.ledger.get();
     if ledger == 0 {
         String::new()
@@ -69,7 +69,7 @@ fn sum(file: &BatchFile) -> String {
 }
 
 /// Formats the amount paid so far, with its currency. Amounts in different currencies have no total.
-pub(super) fn moved(file: &BatchFile, progress: &BatchProgress) -> String {
+pub(super) fn format_amount_paid(file: &BatchFile, progress: &BatchProgress) -> String {
     if file.ledger.is_zero() {
         return translate!("cli-batch-no-total");
     }
@@ -79,7 +79,7 @@ pub(super) fn moved(file: &BatchFile, progress: &BatchProgress) -> String {
 /// Formats files as one JSON object per line.
 pub(super) fn json(entries: &[BatchEntry]) -> String {
     entries.iter().fold(String::new(), |mut out, file_entry| {
-        writeln!(out, "{}", entry(file_entry)).expect("writing to a string cannot fail");
+        writeln!(out, "{}", entry_json(file_entry)).expect("writing to a string cannot fail");
         out
     })
 }
@@ -104,11 +104,11 @@ pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
         vec![
             file.message_id.clone(),
             file.format.clone(),
-            state(entry, now),
+            format_batch_state(entry, now),
             count(file.items),
             count(entry.progress.taken),
             count(entry.progress.refused),
-            sum(file),
+            format_file_total(file),
             [&file.submitted_by, &entry.released_by]
                 .into_iter()
                 .filter(|name| !name.is_empty())
@@ -120,7 +120,7 @@ pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
     print_table(&columns, rows)
 }
 
-fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
+fn format_batch_state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
     let is_active =
         now.is_some_and(|now| now.get().saturating_sub(entry.changed_at.get()) <= PAUSE_NANOSECONDS);
     match entry.state {
@@ -143,7 +143,7 @@ fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
             translate!("cli-batch-reserved-posted-up-to", position = count(entry.progress.position))
         }
         BatchState::Voids => translate!("cli-batch-voided-up-to", position = count(entry.progress.position)),
-        BatchState::Waits => day(entry.next_on.get()).map_or_else(
+        BatchState::Waits => format_day_number(entry.next_on.get()).map_or_else(
             || translate!("cli-batch-waits"),
             |day| translate!("cli-batch-scheduled-for-day", day),
         ),
@@ -161,7 +161,7 @@ pub(super) fn format_run_as_json(
     seconds: f64,
     moved: Option<Value>,
 ) -> String {
-    let mut object = entry(current);
+    let mut object = entry_json(current);
     object["seconds"] = json!((seconds * 1_000.0).round() / 1_000.0);
     object["looked_at"] = json!(outcome.map_or(0, |outcome| outcome.progress.position));
     if let Some(moved) = moved {
@@ -171,21 +171,21 @@ pub(super) fn format_run_as_json(
 }
 
 /// Formats a file's state after a run as text. `books` holds the arguments that identify the ledger.
-pub(super) fn run_text(
+pub(super) fn format_run_summary(
     current: &BatchEntry,
     outcome: Option<&RunResult>,
     seconds: f64,
     books: &str,
 ) -> String {
     let (file, progress) = (&current.file, &current.progress);
-    let mut out = format!("{}: {}\n", file.message_id, state(current, None));
+    let mut out = format!("{}: {}\n", file.message_id, format_batch_state(current, None));
     if progress.position > 0 || outcome.is_some() {
         let open = file.items.saturating_sub(progress.taken + progress.refused);
         out += &translate_line!(
             "cli-batch-of-items-done",
             taken = count(progress.taken),
             items = count(file.items),
-            amount = moved(file, progress),
+            amount = format_amount_paid(file, progress),
             refused = count(progress.refused),
             open = count(open)
         );
@@ -216,8 +216,12 @@ mod tests {
         let report = BatchOrder::Report { key: 7, progress, next: Next::GoesOn };
         let entry = batches.take(&report, Timestamp::new(2_000_000_000)).entry.unwrap();
         let seconds = |seconds: u64| Some(Timestamp::new(seconds * 1_000_000_000));
-        assert_eq!(state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 a second");
-        assert_eq!(state(&entry, seconds(13)), "stopped at 20,000");
-        assert_eq!(state(&entry, None), "stopped at 20,000", "a data directory is opened exclusively");
+        assert_eq!(format_batch_state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 a second");
+        assert_eq!(format_batch_state(&entry, seconds(13)), "stopped at 20,000");
+        assert_eq!(
+            format_batch_state(&entry, None),
+            "stopped at 20,000",
+            "a data directory is opened exclusively"
+        );
     }
 }

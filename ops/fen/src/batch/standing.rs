@@ -2,18 +2,18 @@
 //! file in any format; `fen day-end run` executes each on its due days, as an item of that day's file.
 
 use super::erase::print_erased;
-use super::{BatchLocation, failure, file_failure, rules, show_progress};
+use super::{BatchLocation, failure, file_failure, load_processing_rules, show_progress};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::{day, person};
+use crate::ids::{parse_day, user_name_parser};
 use crate::print::{Column, count, table};
 use clap::{Args, Subcommand};
 use fen_book::BusinessDate;
 use fen_book::payment_files::Instruction;
 use fen_payments::texts::RemittanceStore;
-use fen_payments::values::{currency_code, format_id, money};
+use fen_payments::values::{currency_code, format_id, format_money};
 use fen_terms::{Day, Period, PeriodUnit};
-use fen_workflows::files::{FileEvent, FilesError, Recurrence};
+use fen_workflows::files::{FileEvent, PaymentFilesError, Recurrence};
 use indicatif::ProgressBar;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -34,15 +34,15 @@ used again. In CSV and NDJSON a loan repayment can have the amount `due`: whatev
 remittance information from the original file.")]
 pub(super) struct Arguments {
     #[command(subcommand)]
-    act: Action,
+    act: StandingInstructionCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum StandingInstructionCommand {
     /// Create standing instructions from the items of a file
     #[command(after_help = "Example:
   fen batch standing give rents.csv --every month --by anna --data ./books")]
-    Give(Give),
+    Give(CreateInstructionArguments),
     /// List standing instructions
     #[command(after_help = "Example:
   fen batch standing list --data ./books")]
@@ -57,7 +57,7 @@ enum Action {
         /// The instruction's name: its item's id in the file.
         name: String,
         /// The person who cancels it.
-        #[arg(long, value_name = "NAME", value_parser = person())]
+        #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
         by: String,
         #[command(flatten)]
         place: BatchLocation,
@@ -76,23 +76,23 @@ Payments already made keep their texts. Erase those per day: fen batch erase STA
 }
 
 #[derive(Args, Debug)]
-struct Give {
+struct CreateInstructionArguments {
     /// The payment file, in any format that `fen batch submit` takes.
     file: PathBuf,
     /// How often: day, week or month, or a multiple such as 2weeks.
-    #[arg(long, value_name = "PERIOD", value_parser = period)]
+    #[arg(long, value_name = "PERIOD", value_parser = parse_period)]
     every: Period,
     /// The first day, for items that name none [default: the next business date].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Option<Day>,
     /// The last day [default: until cancelled].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     until: Option<Day>,
     /// Processing rules, in TOML; ops/examples/batch.toml explains them.
     #[arg(long, value_name = "RULES.toml")]
     rules: Option<PathBuf>,
     /// The person who creates them.
-    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = person())]
+    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
     #[command(flatten)]
     place: BatchLocation,
@@ -101,7 +101,7 @@ struct Give {
 const UNITS: [(&str, PeriodUnit); 3] =
     [("day", PeriodUnit::Day), ("week", PeriodUnit::Week), ("month", PeriodUnit::Month)];
 
-fn period(text: &str) -> Result<Period, String> {
+fn parse_period(text: &str) -> Result<Period, String> {
     let digits = text.len() - text.trim_start_matches(|digit: char| digit.is_ascii_digit()).len();
     let (number, unit) = text.split_at(digits);
     let unit = unit.strip_suffix('s').unwrap_or(unit);
@@ -137,10 +137,10 @@ fn date(date: BusinessDate) -> String {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Action::Give(arguments) => create(arguments, json),
-        Action::List { place: location } => {
+        StandingInstructionCommand::Give(arguments) => create(arguments, json),
+        StandingInstructionCommand::List { place: location } => {
             let bank = location.open_existing()?;
-            let instructions = bank.files().standing().map_err(failure)?;
+            let instructions = bank.files().list_standing_instructions().map_err(failure)?;
             let (found, business_date, mut texts) =
                 (&instructions.found, instructions.begun, bank.files().remittance_store());
             print_stdout(&if json {
@@ -150,13 +150,13 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             })?;
             Ok(Exit::Done)
         }
-        Action::Cancel { name, by, place: location } => {
+        StandingInstructionCommand::Cancel { name, by, place: location } => {
             let status = location.open_existing()?.files().cancel_standing(name, by);
-            if let Err(FilesError::Rejected(status)) = &status {
+            if let Err(PaymentFilesError::Rejected(status)) = &status {
                 let rejected = Failure::rejected(translate!(
                     "cli-batch-was-not-cancelled",
                     name,
-                    status = i18n::rejection(status.name()).unwrap_or(status.name())
+                    status = i18n::rejection_message(status.name()).unwrap_or(status.name())
                 ));
                 return Err(
                     rejected.help(text!("cli-batch-fen-batch-standing-list-shows-existing-instructions"))
@@ -170,7 +170,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             })?;
             Ok(Exit::Done)
         }
-        Action::Erase { name, place: location } => {
+        StandingInstructionCommand::Erase { name, place: location } => {
             let erased = location.open_existing()?.files().erase_standing(name).map_err(failure)?;
             print_erased(
                 &erased,
@@ -182,9 +182,9 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn create(arguments: &Give, json: bool) -> Result<Exit, Failure> {
+fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Failure> {
     let path = &arguments.file;
-    let processing_rules = rules(arguments.rules.as_deref())?;
+    let processing_rules = load_processing_rules(arguments.rules.as_deref())?;
     let bank = arguments.place.open()?;
     let recurring = Recurrence {
         every: arguments.every,
@@ -219,7 +219,7 @@ fn create(arguments: &Give, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Returns the payer's remittance information or reference.
-fn purpose(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
+fn remittance_text(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
     let payer_texts = texts.for_instruction(&instruction.name).unwrap_or_default().texts;
     if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }
 }
@@ -227,7 +227,7 @@ fn purpose(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
 fn amount(instruction: &Instruction) -> String {
     instruction
         .amount
-        .map_or_else(|| "due".to_owned(), |amount| money(amount.get(), instruction.ledger.get()))
+        .map_or_else(|| "due".to_owned(), |amount| format_money(amount.get(), instruction.ledger.get()))
 }
 
 fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut RemittanceStore) -> String {
@@ -245,7 +245,7 @@ fn json_lines(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             "next_on": instruction.next_after(business_date).map(date),
             "given_by": instruction.given_by,
             "cancelled_by": instruction.cancelled_by,
-            "remittance": purpose(instruction, texts),
+            "remittance": remittance_text(instruction, texts),
         });
         writeln!(out, "{line}").expect("writing to a string cannot fail");
         out
@@ -291,7 +291,7 @@ fn table_text(found: &[Instruction], business_date: BusinessDate, texts: &mut Re
             ),
             frequency_text(instruction.every),
             next.unwrap_or_else(|| ended.to_owned()),
-            purpose(instruction, texts),
+            remittance_text(instruction, texts),
             instruction.given_by.clone(),
         ]
     });

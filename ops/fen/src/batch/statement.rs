@@ -6,11 +6,13 @@
 use super::{failure, write_atomically};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::day;
+use crate::ids::parse_day;
 use clap::{Args, ValueEnum};
 use fen_ledger::{AccountId, Direction, StatementQuery};
-use fen_payments::report::statement::{self, Kind, StatementContext, StatementError, StatementRequest};
-use fen_payments::rules::Rules;
+use fen_payments::report::statement::{
+    self, StatementContext, StatementError, StatementMessageType, StatementRequest,
+};
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_workflows::files::{now, utc_now};
 use std::path::PathBuf;
@@ -30,14 +32,14 @@ pub(super) struct Arguments {
     /// The account: decimal, 0x hexadecimal or a UUID.
     account: String,
     /// From this business date.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Day,
     /// Up to and including this business date [default: the same day].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     to: Option<Day>,
     /// The message type.
-    #[arg(long, value_enum, default_value_t = Message::Statement)]
-    form: Message,
+    #[arg(long, value_enum, default_value_t = CamtMessageKind::Statement)]
+    form: CamtMessageKind,
     #[command(flatten)]
     books: LedgerArguments,
     /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
@@ -49,7 +51,7 @@ pub(super) struct Arguments {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum, Debug)]
-enum Message {
+enum CamtMessageKind {
     /// Account statement, with balances.
     #[value(name = "camt.053")]
     Statement,
@@ -60,7 +62,7 @@ enum Message {
 
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let account = fen_payments::values::id(&arguments.account).ok_or_else(|| {
+    let account = fen_payments::values::parse_id(&arguments.account).ok_or_else(|| {
         Failure::usage(translate!("cli-batch-account-is-not-id", account = arguments.account))
     })?;
     let (from, to) = (arguments.from, arguments.to.unwrap_or(arguments.from));
@@ -68,8 +70,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
     }
     let kind = match arguments.form {
-        Message::Statement => Kind::Statement,
-        Message::Notification => Kind::Notification,
+        CamtMessageKind::Statement => StatementMessageType::Statement,
+        CamtMessageKind::Notification => StatementMessageType::Notification,
     };
     let request = StatementQuery {
         account_id: AccountId::new(account),
@@ -80,7 +82,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     };
     let bank = arguments.books.open_with_files(arguments.files.clone())?;
     // Before its first business date, a ledger uses the UTC calendar date.
-    let today = bank.files().business_date().map_err(failure)?.unwrap_or(now(&Rules::default()).0);
+    let today = bank.files().business_date().map_err(failure)?.unwrap_or(now(&PaymentFileRules::default()).0);
     if from > today {
         return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));
     }

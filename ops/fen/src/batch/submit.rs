@@ -5,18 +5,18 @@
 
 use super::check_output::{moved_json, moved_text, repeats_text, skipped_text};
 use super::{
-    BatchLocation, FileArguments, Form, entry_failure, execute_file, file_failure, progress_bar_for, rules,
-    show_progress, write_atomically, write_result,
+    BatchLocation, FileArguments, ResultFormat, entry_failure, execute_file, file_failure,
+    load_processing_rules, progress_bar_for, show_progress, write_atomically, write_result,
 };
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::person;
+use crate::ids::user_name_parser;
 use clap::Args;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::Duplicates;
 use fen_payments::report::status_report;
-use fen_workflows::files::{DuplicatePolicy, FileEvent, FilesError, LoadedRules, utc_now};
+use fen_workflows::files::{DuplicatePolicy, FileEvent, LoadedRules, PaymentFilesError, utc_now};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -33,7 +33,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     place: BatchLocation,
     /// The person who submits it. Another person may have to approve it.
-    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = person())]
+    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true, value_parser = user_name_parser())]
     by: String,
     /// Write a status report (pain.002) to this file, whether the payment file is accepted or rejected.
     #[arg(long, value_name = "FILE")]
@@ -49,7 +49,7 @@ pub(super) struct Arguments {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let FileArguments { file: path, message_id, .. } = &arguments.file;
-    let processing_rules = rules(arguments.file.rules.as_deref())?;
+    let processing_rules = load_processing_rules(arguments.file.rules.as_deref())?;
     let bank = arguments.place.open()?;
     let bar = progress_bar_for(path);
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
@@ -59,14 +59,14 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         (false, true) => DuplicatePolicy::PayOnlyNew,
         (false, false) => DuplicatePolicy::Hold,
     };
-    let registered = files.register(path, &processing_rules, by, on_repeats);
+    let registered = files.submit_with_findings(path, &processing_rules, by, on_repeats);
     bar.finish_and_clear();
     // Even if no item is new, an amount may differ from the one already paid, which must be reported.
     let registered = registered.map_err(|error| {
-        let is_all_known = matches!(&error, FilesError::Store(FileStoreError::Rejected(error)) if error.reason == Reason::Duplicate);
-        let check = is_all_known.then(|| files.check(path, &processing_rules, message_id.as_deref()).ok()).flatten();
+        let is_all_known = matches!(&error, PaymentFilesError::Store(FileStoreError::Rejected(error)) if error.reason == Reason::Duplicate);
+        let check = is_all_known.then(|| files.dry_run(path, &processing_rules, message_id.as_deref()).ok()).flatten();
         let changed = check.map(|check| check.repeats).filter(|repeats| repeats.changed > 0);
-        changed.map_or(error, FilesError::Repeats)
+        changed.map_or(error, PaymentFilesError::Repeats)
     });
     let registered = match registered {
         Ok(registered) => registered,
@@ -75,7 +75,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 // The status report is machine-readable, so it is not translated.
                 let rejection = i18n::in_english(|| rejection(&error));
                 let rejection = match (&rejection, &error) {
-                    (None, FilesError::Store(FileStoreError::Rejected(error))) => Some(error),
+                    (None, PaymentFilesError::Store(FileStoreError::Rejected(error))) => Some(error),
                     (rejection, _) => rejection.as_ref(),
                 };
                 if let Some(rejection) = rejection {
@@ -109,7 +109,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(report) = &arguments.report {
         let entry =
             files.reload(&registered.entry).map_err(|error| entry_failure(&registered.entry, error))?;
-        write_result(&bank, &entry, Form::StatusReport, Some(report))?;
+        write_result(&bank, &entry, ResultFormat::StatusReport, Some(report))?;
     }
     Ok(exit)
 }
@@ -121,27 +121,27 @@ pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
     } else {
         text!("cli-batch-nothing-was-executed-resubmit")
     };
-    FileError::of(Reason::Duplicate, "", repeats_text(repeats)).help(remedy)
+    FileError::of(Reason::Duplicate, "", repeats_text(repeats)).with_help(remedy)
 }
 
 /// Returns the rejection for a file that was not registered, including when it could not be compared with
 /// earlier files.
-fn rejection(error: &FilesError) -> Option<FileError> {
+fn rejection(error: &PaymentFilesError) -> Option<FileError> {
     match error {
-        FilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
-        FilesError::Stopped(error) => Some(
+        PaymentFilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
+        PaymentFilesError::Stopped(error) => Some(
             FileError::of(
                 Reason::Narrative,
                 "",
                 translate!("cli-batch-cannot-compare-with-earlier-files", error),
             )
-            .help(text!("cli-batch-nothing-was-executed-run")),
+            .with_help(text!("cli-batch-nothing-was-executed-run")),
         ),
-        FilesError::Store(_)
-        | FilesError::Rejected(_)
-        | FilesError::Unknown
-        | FilesError::Books(_)
-        | FilesError::Write(_) => None,
+        PaymentFilesError::Store(_)
+        | PaymentFilesError::Rejected(_)
+        | PaymentFilesError::Unknown
+        | PaymentFilesError::Books(_)
+        | PaymentFilesError::Write(_) => None,
     }
 }
 
@@ -155,7 +155,7 @@ fn report_rejection(
     let file =
         File::open(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
     let (mut head, format) =
-        fen_payments::open::header(std::io::BufReader::new(file), processing_rules.rules());
+        fen_payments::open::read_header_best_effort(std::io::BufReader::new(file), processing_rules.rules());
     if head.message_id.is_empty() {
         message_id.unwrap_or_default().clone_into(&mut head.message_id);
     }

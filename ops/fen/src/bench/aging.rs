@@ -1,6 +1,6 @@
 //! `fen bench aging`: its options and its output. The benchmark is implemented in `fen_loadgen::aging`.
 
-use super::{Arguments, IdsName, StepProgress, failure, scale};
+use super::{Arguments, StepProgress, TransferIdScheme, failure, scale};
 use crate::exit::{Exit, Failure, print_stdout};
 use fen_loadgen::aging::{self, AgingPlan};
 
@@ -28,7 +28,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let plan = AgingPlan {
         years: arguments.years.unwrap_or(defaults.years),
         loans: arguments.loans.unwrap_or(defaults.loans),
-        has_random_ids: arguments.ids == IdsName::Random,
+        has_random_ids: arguments.ids == TransferIdScheme::Random,
         data: arguments.data.clone(),
     };
     let bar = StepProgress::default();

@@ -18,13 +18,13 @@ pub(super) struct ScaleArgs {
     workload: Option<WorkloadName>,
     /// With `scale`: the measurements to take [default: both].
     #[arg(long, value_enum)]
-    method: Option<MethodName>,
+    method: Option<ScaleMeasurementMethod>,
     /// With `scale`: each node's share of one CPU in a capped run [default: 10, or less if the machine is too small].
     #[arg(long, value_name = "PERCENT")]
     quota: Option<u32>,
     /// With `scale`: how the quota is enforced [default: auto].
     #[arg(long, value_enum)]
-    cap: Option<CapName>,
+    cap: Option<CpuCapMethod>,
     /// With `scale`: the p99 latency limit of a capped run [default: 2000].
     #[arg(long, value_name = "MS")]
     p99_ms: Option<u64>,
@@ -43,7 +43,7 @@ enum WorkloadName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum MethodName {
+enum ScaleMeasurementMethod {
     /// The busiest node's CPU, bytes, messages and flushes per operation.
     Accounting,
     /// The highest rate with an equal CPU quota per node.
@@ -53,7 +53,7 @@ enum MethodName {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
-enum CapName {
+enum CpuCapMethod {
     /// A new cgroup per node if possible, otherwise pausing.
     Auto,
     /// Pause each node while it is over its quota.
@@ -75,8 +75,8 @@ pub(super) fn single_run_options(arguments: &Arguments) -> impl Iterator<Item = 
         ("--clients", arguments.clients.is_some()),
         ("--processes", arguments.processes != 1),
         ("--under-way", arguments.under_way.is_some()),
-        ("--ids", arguments.ids != super::IdsName::Time),
-        ("--hot", arguments.hot != super::HotName::Uniform),
+        ("--ids", arguments.ids != super::TransferIdScheme::Time),
+        ("--hot", arguments.hot != super::AccountSelectionMode::Uniform),
         ("--crossing", arguments.crossing.is_some()),
         ("--refused", arguments.refused != 0),
         ("--seconds", arguments.seconds.is_some()),
@@ -103,11 +103,11 @@ fn plan(arguments: &Arguments) -> ScalePlan {
     let defaults = ScalePlan::of(workload, nodes);
     ScalePlan {
         method: match options.method {
-            Some(MethodName::Accounting) => ScaleMethod::Accounting,
-            Some(MethodName::Capped) => ScaleMethod::Capped,
-            None | Some(MethodName::Both) => ScaleMethod::Both,
+            Some(ScaleMeasurementMethod::Accounting) => ScaleMethod::Accounting,
+            Some(ScaleMeasurementMethod::Capped) => ScaleMethod::Capped,
+            None | Some(ScaleMeasurementMethod::Both) => ScaleMethod::Both,
         },
-        cap: if options.cap == Some(CapName::Pause) { CapMechanism::Pause } else { CapMechanism::Auto },
+        cap: if options.cap == Some(CpuCapMethod::Pause) { CapMechanism::Pause } else { CapMechanism::Auto },
         accounts: arguments.accounts.unwrap_or(defaults.accounts),
         batch: arguments.batch.unwrap_or(defaults.batch),
         rate: arguments.rate.unwrap_or(defaults.rate),

@@ -17,7 +17,7 @@ use std::path::PathBuf;
   fen cluster archive /backup/fen --archive /mnt/archive/fen --remove
 
 The cluster need not run. Logs are kept back to the oldest backup, so delete old backups first (ops/runbooks/Backup.md).")]
-pub(super) struct Archive {
+pub(super) struct LogArchiveArguments {
     /// The directory or s3:// URL with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -32,9 +32,13 @@ pub(super) struct Archive {
 }
 
 /// Runs the command.
-pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
-    let span = backup::span(options.keys.backup_dir(&options.folder)?, &options.logs, options.remove)
-        .map_err(backup_error)?;
+pub(super) fn show(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
+    let span = backup::find_restorable_span(
+        options.keys.backup_dir(&options.folder)?,
+        &options.logs,
+        options.remove,
+    )
+    .map_err(backup_error)?;
     let ranges = span.formatted_ranges();
     let text = if json {
         let ranges = ranges.iter().map(|(from, until)| json!({"from": from, "until": until}));

@@ -6,7 +6,9 @@ use crate::exit::{Failure, print_stdout};
 use crate::print::plural;
 use crate::progress;
 use clap::Args;
-use fen_cluster::backup::{self, BackupDirectory, BackupError, BackupOutcome, Keys, Progress, RestorePoint};
+use fen_cluster::backup::{
+    self, BackupDirectory, BackupError, BackupOutcome, BackupProgress, Keys, RestorePoint,
+};
 use futures_util::future::join_all;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -48,7 +50,7 @@ impl KeyArguments {
 
 The shards are reconciled: all money that left one shard must have arrived on another. Rerun the same command to resume an interrupted backup.
 Without --key, anyone with access to the directory can read the backup. ops/runbooks/Backup.md explains what else to back up and how to test a restore.")]
-pub(super) struct Backup {
+pub(super) struct ClusterBackupArguments {
     /// The directory or s3:// URL for the backup; it may have earlier ones.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -74,7 +76,7 @@ To a point in time after the last backup, if the old nodes archived their logs:
   fen cluster restore /backup/fen --until 2026-12-20T14:30:05+08:00 --archive /mnt/archive/fen node-1.toml node-2.toml node-3.toml
 
 `fen cluster archive` shows the possible points in time.")]
-pub(super) struct Restore {
+pub(super) struct ClusterRestoreArguments {
     /// The directory or s3:// URL with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -134,16 +136,18 @@ async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failu
 }
 
 /// Runs `fen cluster backup`.
-pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
-    let bar = progress::bytes("backup", 0);
-    let on_progress = |progress: Progress| {
+pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<(), Failure> {
+    let bar = progress::bytes_bar("backup", 0);
+    let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };
     let backup_dir = options.keys.backup_dir(&options.folder)?;
     let result = block_on(async {
         let client = options.reach.client()?;
-        backup::take_checked(&client, backup_dir, options.check, &on_progress).await.map_err(backup_error)
+        backup::take_and_verify_backup(&client, backup_dir, options.check, &on_progress)
+            .await
+            .map_err(backup_error)
     })?;
     bar.finish_and_clear();
     // Corrupt files of earlier backups are reported below and do not affect this backup.
@@ -196,11 +200,11 @@ pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
 }
 
 /// Runs `fen cluster restore`.
-pub(super) fn restore(options: &Restore, json: bool) -> Result<(), Failure> {
+pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(), Failure> {
     let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
-    let bar = progress::bytes("restore", 0);
-    let on_progress = |progress: Progress| {
+    let bar = progress::bytes_bar("restore", 0);
+    let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };

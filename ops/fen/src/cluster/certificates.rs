@@ -5,7 +5,7 @@ use crate::connect::{ClusterArgs, block_on};
 use crate::errors::ca_failure;
 use crate::exit::{Failure, print_stdout};
 use clap::Args;
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_cluster::Config;
 use fen_cluster::certificates::CaDirectory;
 use serde_json::json;
@@ -20,7 +20,7 @@ use std::path::{Path, PathBuf};
 
 Run it again to renew certificates, and copy the new files over the old ones: nodes reload them without a restart. Keep authority/authority.key
 off the nodes: anyone who has it can issue certificates.")]
-pub(super) struct Issue {
+pub(super) struct IssueCertificateArguments {
     /// The directory with the certificate authority.
     #[arg(long, value_name = "DIR")]
     authority: PathBuf,
@@ -51,7 +51,7 @@ With --endpoint the cluster is notified, and all nodes close the affected connec
 
 If this machine cannot reach the cluster, copy authority/revoked.pem to one that can, and run: fen cluster revoke revoked.pem --endpoint ...
 Or copy it to every node, to the file that `revoked` names under [security] in the node's configuration.")]
-pub(super) struct Revoke {
+pub(super) struct RevokeCertificateArguments {
     /// The directory with the certificate authority. Without it FILE is a signed revocation list.
     #[arg(long, value_name = "DIR", required_unless_present = "endpoint")]
     authority: Option<PathBuf>,
@@ -67,7 +67,7 @@ pub(super) struct Revoke {
 }
 
 /// Runs `fen cluster issue`.
-pub(super) fn issue(options: &Issue, json: bool) -> Result<(), Failure> {
+pub(super) fn issue(options: &IssueCertificateArguments, json: bool) -> Result<(), Failure> {
     let configs = options.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
     let authority = CaDirectory::open_or_create(&options.authority).map_err(ca_failure)?;
@@ -101,7 +101,7 @@ pub(super) fn issue(options: &Issue, json: bool) -> Result<(), Failure> {
 }
 
 /// Runs `fen cluster revoke`.
-pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
+pub(super) fn revoke(options: &RevokeCertificateArguments, json: bool) -> Result<(), Failure> {
     let notifies_cluster = !options.endpoint.is_empty();
     let crls = match &options.authority {
         Some(dir) => {
@@ -137,9 +137,9 @@ pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
 
 /// Fetches the revocation lists that the cluster uses, since the CA directory may be missing some entries.
 /// Earlier releases do not report them.
-fn fetch_cluster_crls(options: &Revoke) -> Result<String, Failure> {
+fn fetch_cluster_crls(options: &RevokeCertificateArguments) -> Result<String, Failure> {
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
-    match block_on(async { send_request(&connection.client()?, &Request::Revoked).await }) {
+    match block_on(async { send_request(&connection.client()?, &AccessControlRequest::Revoked).await }) {
         Ok(AccessReply::Revoked { lists: crls }) => Ok(crls),
         Ok(_) => Err(unexpected_reply()),
         Err(error) if error.code() == Some(fen_api::ErrorCode::Unsupported) => Ok(String::new()),
@@ -149,14 +149,14 @@ fn fetch_cluster_crls(options: &Revoke) -> Result<String, Failure> {
 
 /// Distributes revocation lists to all nodes through the cluster directory, and returns a message listing the
 /// nodes that enforce them so far.
-fn publish_crls(options: &Revoke, crls: &[PathBuf]) -> Result<String, Failure> {
+fn publish_crls(options: &RevokeCertificateArguments, crls: &[PathBuf]) -> Result<String, Failure> {
     let read = |crl: &PathBuf| {
         std::fs::read_to_string(crl)
             .map_err(|error| Failure::unreachable(format!("{}: {error}", crl.display())))
     };
     let crls = crls.iter().map(read).collect::<Result<Vec<_>, _>>()?.join("\n");
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
-    let request = Request::RevokeCertificates { lists: crls };
+    let request = AccessControlRequest::RevokeCertificates { lists: crls };
     let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
     Ok(text)

@@ -21,7 +21,7 @@ use std::time::Duration;
   fen cluster debug-bundle bundle --cpu-profile 30 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 It needs no quorum. Exit codes: 0 the bundle is complete, 1 parts are missing; missing.txt lists them.")]
-pub(super) struct DebugBundle {
+pub(super) struct DebugBundleArguments {
     /// A directory that does not exist yet.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
@@ -34,12 +34,12 @@ pub(super) struct DebugBundle {
 
 /// The bundle's files by relative path, and the parts that could not be collected.
 #[derive(Default)]
-struct Contents {
+struct BundleContents {
     files: Vec<(String, String)>,
     missing: Vec<String>,
 }
 
-impl Contents {
+impl BundleContents {
     fn add(&mut self, path: String, result: Result<String, ClientError>) {
         match result {
             Ok(text) => self.files.push((path, text)),
@@ -48,13 +48,13 @@ impl Contents {
     }
 }
 
-pub(super) fn run(arguments: &DebugBundle, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &DebugBundleArguments, json: bool) -> Result<Exit, Failure> {
     let directory = &arguments.directory;
     if directory.exists() {
         return Err(Failure::rejected(format!("{} already exists", directory.display()))
             .help("specify a new directory"));
     }
-    let Contents { mut files, missing } = block_on(collect(arguments))?;
+    let BundleContents { mut files, missing } = block_on(collect(arguments))?;
     let report: String = missing.iter().flat_map(|line| [line.as_str(), "\n"]).collect();
     if !missing.is_empty() {
         files.push(("missing.txt".to_owned(), report.clone()));
@@ -79,10 +79,10 @@ fn write(path: &Path, text: &str) -> std::io::Result<()> {
     std::fs::write(path, text)
 }
 
-async fn collect(arguments: &DebugBundle) -> Result<Contents, Failure> {
+async fn collect(arguments: &DebugBundleArguments) -> Result<BundleContents, Failure> {
     let (overview, findings) = status::fetch_with_findings(&arguments.reach).await?;
     let summary = without_descriptions(status::to_json(&overview, &findings));
-    let mut contents = Contents::default();
+    let mut contents = BundleContents::default();
     contents.add("status.json".to_owned(), Ok(format!("{summary:#}\n")));
     let mut nodes: Vec<(u64, ClusterArgs)> = (overview.reply.nodes.iter())
         .map(|node| (node.id, arguments.reach.with_endpoints(&node.client_address)))
@@ -118,13 +118,13 @@ async fn collect_node(
     node: u64,
     reach: &ClusterArgs,
     profile_seconds: Option<u64>,
-) -> Result<Contents, Failure> {
+) -> Result<BundleContents, Failure> {
     let timeout = DEFAULT_TIMEOUT + Duration::from_secs(profile_seconds.unwrap_or(0));
     let options = reach.options_with_timeout(timeout)?.with_attempt_timeout(timeout);
     // A client follows hints to the leader, so each call gets a new one.
     let client = || -> Result<Client, Failure> { reach.connect(options.clone()).map_err(failure) };
     let path = |name: &str| format!("node-{node}/{name}");
-    let mut contents = Contents::default();
+    let mut contents = BundleContents::default();
     let reply = client()?.status().await;
     let is_responsive = reply.is_ok();
     contents.add(path("raft.json"), reply.map(|reply| format!("{:#}\n", raft_state(&reply))));

@@ -12,16 +12,16 @@ use serde_json::{Value, json};
   fen cluster locate 1001 1002 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 The shard follows from the account's id, so the account need not exist and the shard may be unavailable.")]
-pub(super) struct Locate {
+pub(super) struct LocateArguments {
     /// The account ids.
-    #[arg(value_name = "ACCOUNT", required = true, value_parser = crate::ids::id)]
+    #[arg(value_name = "ACCOUNT", required = true, value_parser = crate::ids::parse_id_or_iban)]
     accounts: Vec<u128>,
     #[command(flatten)]
     reach: ClusterArgs,
 }
 
 /// Runs the command.
-pub(super) fn run(options: &Locate, json: bool) -> Result<(), Failure> {
+pub(super) fn run(options: &LocateArguments, json: bool) -> Result<(), Failure> {
     let reply = block_on(async { options.reach.client()?.locate(&options.accounts).await.map_err(failure) })?;
     if json {
         return print_stdout(&format!("{}\n", json!({"accounts": reply})));

@@ -22,7 +22,7 @@ pub(super) fn apply_change(
         let client = connection.client()?;
         change(&client).await.map_err(failure)?;
         if detach {
-            return print_stored(json);
+            return print_change_in_progress(json);
         }
         wait_for_plan(&client, json).await?;
         print_done(json, done_message)
@@ -30,7 +30,7 @@ pub(super) fn apply_change(
 }
 
 /// Reports a change that the cluster is still carrying out.
-pub(super) fn print_stored(json: bool) -> Result<(), Failure> {
+pub(super) fn print_change_in_progress(json: bool) -> Result<(), Failure> {
     print_stdout(&if json {
         format!("{}\n", json!({"kept": true, "done": false}))
     } else {

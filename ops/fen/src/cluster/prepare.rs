@@ -11,7 +11,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
 /// The configuration template for every node. Packages ship it as an example.
-const TEMPLATE: &str = include_str!("../../../deploy/node.toml");
+const NODE_CONFIG_TEMPLATE: &str = include_str!("../../../deploy/node.toml");
 /// The template's placeholders for the machine's address and the cluster id.
 const ADDRESS_PLACEHOLDER: &str = "10.0.0.1";
 const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
@@ -29,7 +29,7 @@ const ARCHIVE_PLACEHOLDER: &str = "# [archive]\n# directory = \"/mnt/archive/fen
   fen cluster status --endpoint 10.0.0.1:7001 --certificates bank/operator
 
 Keep bank/authority off the nodes: anyone who has its key can issue certificates.")]
-pub(super) struct Prepare {
+pub(super) struct PrepareClusterArguments {
     /// A directory that does not exist yet.
     #[arg(value_name = "DIR")]
     folder: PathBuf,
@@ -45,7 +45,7 @@ pub(super) struct Prepare {
 }
 
 /// Runs the command.
-pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
+pub(super) fn prepare(options: &PrepareClusterArguments, json: bool) -> Result<(), Failure> {
     let dir = &options.folder;
     if dir.exists() {
         return Err(Failure::rejected(format!("{} already exists", dir.display())).help(
@@ -103,8 +103,9 @@ fn is_host(text: &str) -> bool {
 /// Fills in the packaged example with a node's id and address. A machine specified by host name listens on
 /// all its addresses.
 fn render_config(cluster: &str, node: u64, host: &str) -> String {
-    let text =
-        TEMPLATE.replace(CLUSTER_ID_PLACEHOLDER, cluster).replace("node = 1\n", &format!("node = {node}\n"));
+    let text = NODE_CONFIG_TEMPLATE
+        .replace(CLUSTER_ID_PLACEHOLDER, cluster)
+        .replace("node = 1\n", &format!("node = {node}\n"));
     let text = text.replace("node-1.", &format!("node-{node}."));
     match host.parse::<IpAddr>() {
         Ok(IpAddr::V4(address)) => text.replace(ADDRESS_PLACEHOLDER, &address.to_string()),

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// Timeout for the node's response, the same as that of container probes.
-const TIMEOUT: Duration = Duration::from_secs(5);
+const READINESS_PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// An upper bound on the size of any response.
 const RESPONSE_BYTES_MAX: u64 = 64 << 10;
 
@@ -22,7 +22,7 @@ const RESPONSE_BYTES_MAX: u64 = 64 << 10;
   fen cluster ready --config /etc/fen/node.toml --live
 
 The configuration needs a watch_address. Exit codes: 0 ready, 1 not ready (the reasons are printed), 3 the node is not responding.")]
-pub(super) struct Ready {
+pub(super) struct ReadinessArguments {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE.toml")]
     config: PathBuf,
@@ -31,14 +31,14 @@ pub(super) struct Ready {
     live: bool,
 }
 
-pub(super) fn run(arguments: &Ready, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &ReadinessArguments, json: bool) -> Result<Exit, Failure> {
     let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
     let address = config.watch_address.ok_or_else(|| {
         Failure::usage("the configuration has no watch_address")
             .help("add watch_address = \"127.0.0.1:7201\" and restart the node")
     })?;
     let path = if arguments.live { "/healthz" } else { "/readyz" };
-    let (is_ready, reasons) = get(address, path)
+    let (is_ready, reasons) = http_get(address, path)
         .map_err(|error| Failure::unreachable(format!("the node is not responding at {address}: {error}")))?;
     let reasons = reasons.trim_end();
     print_stdout(&if json {
@@ -50,9 +50,9 @@ pub(super) fn run(arguments: &Ready, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Fetches a path and returns whether the status was 200, and the response body.
-fn get(address: SocketAddr, path: &str) -> std::io::Result<(bool, String)> {
-    let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
+fn http_get(address: SocketAddr, path: &str) -> std::io::Result<(bool, String)> {
+    let mut stream = TcpStream::connect_timeout(&address, READINESS_PROBE_TIMEOUT)?;
+    stream.set_read_timeout(Some(READINESS_PROBE_TIMEOUT))?;
     // With HTTP 1.0 the response is not chunked and ends when the connection closes.
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
     let mut response = String::new();

@@ -16,7 +16,7 @@ use serde_json::json;
 
 Without options, the balancer runs once, immediately, even if it is paused, and may undo earlier manual moves.
 A new cluster also balances itself. A cluster that was upgraded from an earlier release does so after --resume.")]
-pub(super) struct Rebalance {
+pub(super) struct RebalanceArguments {
     /// Show the placement and the planned moves, and change nothing.
     #[arg(long, conflicts_with_all = ["pause", "resume", "detach"])]
     dry_run: bool,
@@ -30,7 +30,7 @@ pub(super) struct Rebalance {
     watch: WatchArguments,
 }
 
-pub(super) fn run(options: &Rebalance, json: bool) -> Result<(), Failure> {
+pub(super) fn run(options: &RebalanceArguments, json: bool) -> Result<(), Failure> {
     let WatchArguments { reach, detach } = &options.watch;
     if options.dry_run {
         let plan = block_on(async { reach.client()?.rebalance_plan().await.map_err(failure) })?;

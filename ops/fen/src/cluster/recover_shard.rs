@@ -7,7 +7,7 @@ use crate::exit::{Failure, print_stdout};
 use crate::print::{count, currency, unsigned_money};
 use clap::Args;
 use fen_book::{AccountId, TransferFlags};
-use fen_cluster::backup::{self, RecoveredShard, RecoveredTransfer, RestorePoint, ShardRecovery};
+use fen_cluster::backup::{self, RecoveredShard, RecoveredTransfer, RestorePoint, ShardRecoveryRequest};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -26,7 +26,7 @@ Without --accept-data-loss, the command only reports what it would do. The other
 cross-shard transfer that they have is repeated. ops/runbooks/LostShard.md explains all steps.
 
 Exit codes: 0 recovered, 1 nothing was changed.")]
-pub(super) struct RecoverShard {
+pub(super) struct RecoverShardArguments {
     /// The directory or s3:// URL with the backups.
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
@@ -38,7 +38,7 @@ pub(super) struct RecoverShard {
     shard: u32,
     /// An account of the bank on this shard, without balance limits. It stands in for a customer whose side of a transfer cannot be
     /// repeated. One for each currency.
-    #[arg(long, value_name = "ACCOUNT", value_parser = crate::ids::id)]
+    #[arg(long, value_name = "ACCOUNT", value_parser = crate::ids::parse_id_or_iban)]
     suspense: Vec<u128>,
     /// Replace the node's replica, giving up whatever the shard acknowledged after the end of its surviving log.
     #[arg(long)]
@@ -50,14 +50,14 @@ pub(super) struct RecoverShard {
 }
 
 /// Runs `fen cluster recover-shard`.
-pub(super) fn run(options: &RecoverShard, json: bool) -> Result<(), Failure> {
+pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Failure> {
     let config = Config::read(&options.config).map_err(|error| Failure::usage(error.to_string()))?;
     let backup_dir = options.keys.backup_dir(&options.folder)?;
     let archive = config.archive.as_ref().ok_or_else(|| {
         Failure::rejected("the node has no log archive, so the shard cannot be reconciled with the others")
             .help("restore the whole cluster from a backup: ops/runbooks/Backup.md")
     })?;
-    let (until, empty_nodes) = block_on(survey(options, &config))?;
+    let (until, empty_nodes) = block_on(fetch_log_time_and_empty_nodes(options, &config))?;
     let deadline = Instant::now() + Duration::from_secs(archive.every_seconds) + ARCHIVE_MARGIN;
     let target = RestorePoint { nanoseconds: until, archive: archive.directory.clone() };
     // After the deadline, the recovery itself names the log that is missing.
@@ -67,7 +67,7 @@ pub(super) fn run(options: &RecoverShard, json: bool) -> Result<(), Failure> {
         std::thread::sleep(POLL_INTERVAL);
     }
     let suspense: Vec<AccountId> = options.suspense.iter().copied().map(AccountId::new).collect();
-    let request = ShardRecovery {
+    let request = ShardRecoveryRequest {
         config: &config,
         group: options.shard,
         until,
@@ -89,7 +89,10 @@ pub(super) fn run(options: &RecoverShard, json: bool) -> Result<(), Failure> {
 }
 
 /// Returns the cluster's log time, and the running nodes that have nothing of the shard's log.
-async fn survey(options: &RecoverShard, config: &Config) -> Result<(u64, Vec<u64>), Failure> {
+async fn fetch_log_time_and_empty_nodes(
+    options: &RecoverShardArguments,
+    config: &Config,
+) -> Result<(u64, Vec<u64>), Failure> {
     let (status, shard) = (options.reach.client()?.status().await.map_err(failure)?, options.shard);
     if u128::from_str_radix(&status.cluster_id, 16).ok() != u128::from_str_radix(&config.cluster, 16).ok() {
         return Err(Failure::rejected(format!(
@@ -140,7 +143,7 @@ fn kind_of(recovered: &RecoveredTransfer) -> &'static str {
         .map_or("payment", |(_, kind)| *kind)
 }
 
-fn to_json(request: &ShardRecovery<'_>, recovered: &RecoveredShard) -> Value {
+fn to_json(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> Value {
     let entry = |recovered: &RecoveredTransfer| {
         let transfer = &recovered.transfer;
         json!({
@@ -173,7 +176,7 @@ fn to_json(request: &ShardRecovery<'_>, recovered: &RecoveredShard) -> Value {
     })
 }
 
-fn to_text(request: &ShardRecovery<'_>, recovered: &RecoveredShard) -> String {
+fn to_text(request: &ShardRecoveryRequest<'_>, recovered: &RecoveredShard) -> String {
     let line = |recovered: &RecoveredTransfer| {
         let (transfer, ledger) = (&recovered.transfer, recovered.transfer.ledger.get());
         let outcome = recovered.suspense.map_or("reconciled".to_owned(), |(account, status)| {

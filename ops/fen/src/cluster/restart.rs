@@ -10,7 +10,7 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 
 /// Time limit for a node to come back and catch up.
-const TIMEOUT: Duration = Duration::from_mins(5);
+const NODE_RESTART_TIMEOUT: Duration = Duration::from_mins(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A replica that lags by at most this many entries counts as caught up.
 const CAUGHT_UP_LAG_MAX: u64 = 1_000;
@@ -72,11 +72,11 @@ async fn restart_one(
     node_client.restart(node.id).await.map_err(failure)?;
     let started = Instant::now();
     loop {
-        let overview = wait_until_healthy(connection, TIMEOUT).await?;
+        let overview = wait_until_healthy(connection, NODE_RESTART_TIMEOUT).await?;
         if start_id(&overview, node.id) != start_id(before, node.id) {
             return Ok(overview);
         }
-        if started.elapsed() >= TIMEOUT {
+        if started.elapsed() >= NODE_RESTART_TIMEOUT {
             return Err(Failure::unreachable(format!("node {} did not restart", node.id))
                 .help("see its log: journalctl -u fen"));
         }

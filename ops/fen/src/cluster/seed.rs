@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
   fen cluster seed --config node-1.toml follow north.toml
 
 An interrupted restore is run again.")]
-pub(super) struct Seed {
+pub(super) struct SeedArguments {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE.toml")]
     config: PathBuf,
@@ -24,7 +24,7 @@ pub(super) struct Seed {
     command: Vec<String>,
 }
 
-pub(super) fn run(arguments: &Seed, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &SeedArguments, json: bool) -> Result<Exit, Failure> {
     if !matches!(arguments.command.first().map(String::as_str), Some("restore" | "follow")) {
         return Err(Failure::usage("the command must be restore or follow"));
     }

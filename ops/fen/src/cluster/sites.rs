@@ -14,14 +14,14 @@ use crate::exit::{Failure, print_stdout};
 use crate::progress;
 use clap::Args;
 use fen_api::{Client, wire};
-use fen_cluster::backup::{self, Progress};
+use fen_cluster::backup::{self, BackupProgress};
 use serde::Deserialize;
 use serde_json::json;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long a problem must last before a command gives up.
-const DEBOUNCE: Duration = Duration::from_secs(5);
+const PROBLEM_DEBOUNCE_PERIOD: Duration = Duration::from_secs(5);
 /// The interval between two status checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -39,7 +39,7 @@ The file:
   nodes = [\"node-1.toml\", \"node-2.toml\", \"node-3.toml\"]     # this site's nodes: a new cluster id, empty data directories
 
 If the nodes are on different machines, run the same command on each with --node ID. ops/runbooks/SecondSite.md explains all steps.")]
-pub(super) struct Follow {
+pub(super) struct FollowArguments {
     /// The file that describes the standby site. Paths in it are relative to it.
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -53,14 +53,14 @@ pub(super) struct Follow {
 /// The configuration file of `fen cluster follow`.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
-struct StandbySite {
+struct StandbySiteConfig {
     site: String,
     backup: PathBuf,
     archive: PathBuf,
     nodes: Vec<PathBuf>,
 }
 
-impl StandbySite {
+impl StandbySiteConfig {
     fn read(file: &Path) -> Result<Self, Failure> {
         let invalid = |reason: String| Failure::usage(format!("{}: {reason}", file.display()));
         let text = fen_tabular::read_document_file(file).map_err(|error| invalid(error.to_string()))?;
@@ -80,12 +80,12 @@ impl StandbySite {
 }
 
 /// Runs `fen cluster follow`.
-pub(super) fn follow(options: &Follow, json: bool) -> Result<(), Failure> {
-    let site = StandbySite::read(&options.file)?;
+pub(super) fn follow(options: &FollowArguments, json: bool) -> Result<(), Failure> {
+    let site = StandbySiteConfig::read(&options.file)?;
     let configs = site.nodes.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
     let configs = configs.map_err(|error| Failure::usage(error.to_string()))?;
-    let bar = progress::bytes("follow", 0);
-    let on_progress = |progress: Progress| {
+    let bar = progress::bytes_bar("follow", 0);
+    let on_progress = |progress: BackupProgress| {
         bar.set_length(progress.bytes);
         bar.set_position(progress.bytes_done);
     };
@@ -144,9 +144,9 @@ struct Debounce {
 }
 
 impl Debounce {
-    /// Records an observation. Returns whether the problem has been present without interruption for [`DEBOUNCE`].
+    /// Records an observation. Returns whether the problem has been present without interruption for [`PROBLEM_DEBOUNCE_PERIOD`].
     fn persists(&mut self, is_present: bool) -> bool {
         self.since = is_present.then(|| self.since.unwrap_or_else(Instant::now));
-        self.since.is_some_and(|since| since.elapsed() > DEBOUNCE)
+        self.since.is_some_and(|since| since.elapsed() > PROBLEM_DEBOUNCE_PERIOD)
     }
 }

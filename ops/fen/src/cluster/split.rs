@@ -1,7 +1,7 @@
 //! `fen cluster add-shard` and `fen cluster cancel-split`: start and cancel a shard split.
 
-use super::membership_change::{apply_change, print_done, print_stored, wait_for_plan};
-use super::{AddShard, WatchArguments};
+use super::membership_change::{apply_change, print_change_in_progress, print_done, wait_for_plan};
+use super::{AddShardArguments, WatchArguments};
 use crate::connect::{block_on, failure};
 use crate::exit::Failure;
 use clap::Args;
@@ -14,19 +14,19 @@ use fen_api::Client;
 
 A split takes effect once all replicas of the new shard have the final copy. The cancelled shard's number is not used again.
 Exit codes: 0 cancelled, 1 no split is in progress or it is too late.")]
-pub(super) struct CancelSplit {
+pub(super) struct CancelSplitArguments {
     #[command(flatten)]
     watch: WatchArguments,
 }
 
-pub(super) fn add_shard(options: &AddShard, json: bool) -> Result<(), Failure> {
+pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), Failure> {
     block_on(async {
         let client = options.watch.reach.client()?;
         let status = client.status().await.map_err(failure)?;
         let next = status.shards_last + 1;
         client.add_shard(next, options.nodes.clone(), options.from).await.map_err(failure)?;
         if options.watch.detach {
-            return print_stored(json);
+            return print_change_in_progress(json);
         }
         wait_for_plan(&client, json).await?;
         // The split may have been cancelled, or restarted on other nodes. Earlier versions report no placement.
@@ -43,7 +43,7 @@ pub(super) fn add_shard(options: &AddShard, json: bool) -> Result<(), Failure> {
     })
 }
 
-pub(super) fn cancel(options: &CancelSplit, json: bool) -> Result<(), Failure> {
+pub(super) fn cancel(options: &CancelSplitArguments, json: bool) -> Result<(), Failure> {
     let WatchArguments { reach, detach } = &options.watch;
     let status = block_on(async { reach.client()?.status().await.map_err(failure) })?;
     let split = status.split.ok_or_else(|| Failure::rejected("no split is in progress"))?;

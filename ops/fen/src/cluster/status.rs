@@ -199,7 +199,11 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
         let seconds = count(standby.behind_ms.div_ceil(1_000));
         line(format_args!("  standby {}: RPO {seconds} s", standby.site));
     }
-    format!("{text}\n{}\n{}", status_tables::groups(overview), status_tables::nodes(overview))
+    format!(
+        "{text}\n{}\n{}",
+        status_tables::format_group_table(overview),
+        status_tables::format_node_table(overview)
+    )
 }
 
 /// Returns a group's Raft state as JSON.

@@ -5,7 +5,7 @@ use fen_api::cluster_status::{ClusterStatus, name};
 use fen_api::wire;
 
 /// The cell of a value that is unknown or does not apply.
-const NONE: &str = "-";
+const EMPTY_CELL: &str = "-";
 
 /// Returns the age of a group's oldest change that is not in the log archive. A diverged archive protects
 /// nothing. Only the replica that writes the archive is up to date, so the smallest lag counts.
@@ -18,7 +18,7 @@ pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
     archives.map(|archive| archive.behind_ms).min()
 }
 
-fn quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
+fn format_quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
     let (voters, healthy) = (group.voters.len(), status.healthy_voters(group));
     let state = match healthy.checked_sub(voters / 2 + 1) {
         None => "LOST",
@@ -29,12 +29,12 @@ fn quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
     format!("{healthy}/{voters} {state}")
 }
 
-fn replicas(group: &wire::GroupStatus) -> String {
+fn format_replicas(group: &wire::GroupStatus) -> String {
     let voters = format!("voters {:?}", group.voters);
     if group.learners.is_empty() { voters } else { format!("{voters}, learners {:?}", group.learners) }
 }
 
-fn lag(group: &wire::GroupStatus) -> String {
+fn format_replica_lag(group: &wire::GroupStatus) -> String {
     let describe = |lag: &wire::Lag| {
         if lag.is_unheard {
             format!("node {} unknown", lag.node)
@@ -47,11 +47,11 @@ fn lag(group: &wire::GroupStatus) -> String {
     if !behind.is_empty() {
         return behind.join("; ");
     }
-    String::from(if group.leader == 0 { NONE } else { "0" })
+    String::from(if group.leader == 0 { EMPTY_CELL } else { "0" })
 }
 
 /// Formats the table of groups.
-pub(super) fn groups(status: &ClusterStatus) -> String {
+pub(super) fn format_group_table(status: &ClusterStatus) -> String {
     let columns = [
         Column::Text("GROUP"),
         Column::Text("LEADER"),
@@ -68,20 +68,20 @@ pub(super) fn groups(status: &ClusterStatus) -> String {
         vec![
             name(group.group),
             if group.leader == 0 { "no leader".to_owned() } else { format!("node {}", group.leader) },
-            quorum(status, group),
-            replicas(group),
+            format_quorum(status, group),
+            format_replicas(group),
             group.term.to_string(),
             count(group.applied_index),
-            if group.group == 0 { NONE.to_owned() } else { group.slots.to_string() },
-            rpo.unwrap_or_else(|| NONE.to_owned()),
-            lag(group),
+            if group.group == 0 { EMPTY_CELL.to_owned() } else { group.slots.to_string() },
+            rpo.unwrap_or_else(|| EMPTY_CELL.to_owned()),
+            format_replica_lag(group),
         ]
     });
     table(&columns, rows)
 }
 
 /// Formats the table of nodes.
-pub(super) fn nodes(status: &ClusterStatus) -> String {
+pub(super) fn format_node_table(status: &ClusterStatus) -> String {
     let columns = [
         Column::Text("NODE"),
         Column::Text("STATE"),
@@ -108,10 +108,13 @@ pub(super) fn nodes(status: &ClusterStatus) -> String {
         vec![
             format!("node {}", node.id),
             state.to_owned(),
-            release.map_or(NONE, |info| info.release.as_str()).to_owned(),
+            release.map_or(EMPTY_CELL, |info| info.release.as_str()).to_owned(),
             status.groups.iter().filter(has_replica).count().to_string(),
             status.groups.iter().filter(|group| group.leader == node.id).count().to_string(),
-            disk.map_or_else(|| NONE.to_owned(), |disk| format!("{} MiB", count(disk.disk_free_bytes >> 20))),
+            disk.map_or_else(
+                || EMPTY_CELL.to_owned(),
+                |disk| format!("{} MiB", count(disk.disk_free_bytes >> 20)),
+            ),
             node.client_address.clone(),
             node.peer_address.clone(),
         ]
@@ -159,7 +162,7 @@ mod tests {
             "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 - -",
             "shard 3 no leader 3/3 STALLED voters [1, 2, 5] 2 0 2048 - -",
         ];
-        assert_eq!(rows(&groups(&status)), expected);
-        assert_eq!(rows(&super::nodes(&status)), ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]);
+        assert_eq!(rows(&format_group_table(&status)), expected);
+        assert_eq!(rows(&super::format_node_table(&status)), ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]);
     }
 }

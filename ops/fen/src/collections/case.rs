@@ -1,9 +1,9 @@
 //! `fen collections show`, `assign`, `note` and `promise`: the commands on one loan's case.
 
-use super::selection::{amount, borrower, case_json, output};
+use super::selection::{borrower_details, case_json, format_amount, format_report};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id, person};
+use crate::ids::{parse_day, parse_id_or_iban, user_name_parser};
 use crate::order::{self, print_outcome, require_success};
 use crate::print::{self, Column};
 use crate::{calendar, customer, i18n};
@@ -19,9 +19,9 @@ use serde_json::{Value, json};
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen collections show 100 --data ./books")]
-pub(super) struct Show {
+pub(super) struct ShowCaseArguments {
     /// The loan.
-    #[arg(value_parser = id)]
+    #[arg(value_parser = parse_id_or_iban)]
     loan: u128,
     #[command(flatten)]
     books: LedgerArguments,
@@ -32,9 +32,9 @@ pub(super) struct Show {
 #[command(group = ArgGroup::new("team").args(["officer", "branch"]).required(true).multiple(true))]
 #[command(after_help = "Examples:
   fen collections assign 100 101 --officer anna --branch north --data ./books")]
-pub(super) struct Assign {
+pub(super) struct AssignCaseArguments {
     /// The loans.
-    #[arg(value_name = "LOAN", value_parser = id, required = true)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban, required = true)]
     loans: Vec<u128>,
     /// The loan officer; "" removes the current one.
     #[arg(long, value_name = "NAME")]
@@ -50,17 +50,17 @@ pub(super) struct Assign {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen collections note 100 \"Stall closed for a week; will pay on Friday\" --author anna --data ./books")]
-pub(super) struct Note {
+pub(super) struct CaseNoteArguments {
     /// The loan.
-    #[arg(value_parser = id)]
+    #[arg(value_parser = parse_id_or_iban)]
     loan: u128,
     /// The text of the note.
     text: String,
     /// The collector who made the contact.
-    #[arg(long, value_name = "NAME", value_parser = person())]
+    #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
     author: String,
     /// An id for this note, which makes it safe to repeat [default: a new one].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -70,39 +70,41 @@ pub(super) struct Note {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen collections promise 100 300.00 2026-04-10 --data ./books")]
-pub(super) struct Promise {
+pub(super) struct PaymentPromiseArguments {
     /// The loan.
-    #[arg(value_parser = id)]
+    #[arg(value_parser = parse_id_or_iban)]
     loan: u128,
     /// The amount, such as 300.00.
     amount: String,
     /// The last day for the payment.
-    #[arg(value_parser = day)]
+    #[arg(value_parser = parse_day)]
     date: Day,
     /// An id for this promise, which makes it safe to repeat [default: a new one].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
 fn existing_case(books: &dyn Connection, loan: u128) -> Result<CollectionCase, Failure> {
-    collections::case(books, loan)?
-        .ok_or_else(|| Failure::rejected(translate!("cli-collections-unknown-loan", loan = print::id(loan))))
+    collections::find_collection_case(books, loan)?.ok_or_else(|| {
+        Failure::rejected(translate!("cli-collections-unknown-loan", loan = print::format_id(loan)))
+    })
 }
 
-fn facts(case: &CollectionCase, details: &CustomerDetails) -> String {
+fn format_case_details(case: &CollectionCase, details: &CustomerDetails) -> String {
     let detail = |field| details.get(field).replace('\n', ", ");
-    let next_due = case.next_due_on.map(|day| format!("{} {}", day.0, amount(case.ledger, case.next_due)));
+    let next_due =
+        case.next_due_on.map(|day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)));
     let rows = [
-        (text!("cli-collections-loan"), print::id(case.loan_id.0)),
+        (text!("cli-collections-loan"), print::format_id(case.loan_id.0)),
         (text!("cli-collections-borrower"), detail(DetailField::Name)),
         (text!("cli-collections-phone"), detail(DetailField::Phone)),
         (text!("cli-collections-email"), detail(DetailField::Email)),
         (text!("cli-collections-address"), detail(DetailField::Address)),
         (text!("cli-collections-days-past-due"), case.days_past_due.to_string()),
-        (text!("cli-collections-overdue"), amount(case.ledger, case.overdue)),
-        (text!("cli-collections-principal"), amount(case.ledger, case.principal)),
+        (text!("cli-collections-overdue"), format_amount(case.ledger, case.overdue)),
+        (text!("cli-collections-principal"), format_amount(case.ledger, case.principal)),
         (text!("cli-collections-next-due"), next_due.unwrap_or_default()),
         (text!("cli-collections-officer"), case.officer.clone()),
         (text!("cli-collections-branch"), case.branch.clone()),
@@ -121,24 +123,24 @@ fn facts(case: &CollectionCase, details: &CustomerDetails) -> String {
 fn promise_line(ledger: u32, promise: &PaymentPromise) -> String {
     translate_line!(
         "cli-collections-promise-line",
-        amount = amount(ledger, promise.amount),
+        amount = format_amount(ledger, promise.amount),
         date = promise.due_on.0,
         state = i18n::translate_name(&promise.state),
-        paid = amount(ledger, promise.paid)
+        paid = format_amount(ledger, promise.paid)
     )
 }
 
 /// Runs `fen collections show`.
-pub(super) fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
+pub(super) fn show(arguments: &ShowCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = existing_case(books.as_ref(), arguments.loan)?;
-    let details = borrower(customer::file_of(&arguments.books)?.as_ref(), &case)?;
+    let details = borrower_details(customer::customer_file_of_ledger(&arguments.books)?.as_ref(), &case)?;
     let mut notes = details.contact_notes();
     notes.retain(|note| note.loan_id == arguments.loan);
     let mut document = case_json(&case, &details);
     document["notes"] = notes.iter().map(ContactNote::to_json).collect::<Value>();
-    print_stdout(&output(&document, json, || {
-        let mut text = facts(&case, &details);
+    print_stdout(&format_report(&document, json, || {
+        let mut text = format_case_details(&case, &details);
         text.extend(case.promises.iter().map(|promise| promise_line(case.ledger, promise)));
         text.extend(notes.iter().map(|note| format!("{} {}: {}\n", note.on, note.author, note.text)));
         text
@@ -147,51 +149,58 @@ pub(super) fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Runs `fen collections assign`.
-pub(super) fn assign(arguments: &Assign, json: bool) -> Result<Exit, Failure> {
+pub(super) fn assign(arguments: &AssignCaseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let cases = arguments.loans.iter().map(|loan| existing_case(books.as_ref(), *loan));
     let (officer, branch) = (arguments.officer.as_deref(), arguments.branch.as_deref());
     for case in cases.collect::<Result<Vec<_>, Failure>>()? {
-        let outcome = require_success(collections::assign(books.as_ref(), &case, officer, branch)?)?;
-        let message = translate!("cli-collections-assigned", loan = print::id(case.loan_id.0));
+        let outcome =
+            require_success(collections::assign_loan_officer(books.as_ref(), &case, officer, branch)?)?;
+        let message = translate!("cli-collections-assigned", loan = print::format_id(case.loan_id.0));
         print_outcome(&outcome, &[("loan_id", case.loan_id.0)], &message, json)?;
     }
     Ok(Exit::Done)
 }
 
 /// Runs `fen collections note`.
-pub(super) fn note(arguments: &Note, json: bool) -> Result<Exit, Failure> {
+pub(super) fn note(arguments: &CaseNoteArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = existing_case(books.as_ref(), arguments.loan)?;
     let today = books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     let note = ContactNote {
         id: arguments.id.unwrap_or_else(order::new_id),
-        on: fen_json::report::date(today),
+        on: fen_json::report::format_business_date(today),
         loan_id: arguments.loan,
         author: arguments.author.clone(),
         text: arguments.text.clone(),
     };
     if let Some((field, reason)) = note.validation_error() {
-        return Err(input::invalid(field, reason).into());
+        return Err(input::field_error(field, reason).into());
     }
     let change = (collections::customer_of(&case), CustomerDetails::default().with_contact_note(&note));
-    let missing = customer::file_of(&arguments.books)?.change(vec![change])?;
+    let missing = customer::customer_file_of_ledger(&arguments.books)?.change(vec![change])?;
     let document = json!({"id": note.id.to_string(), "missing": missing});
-    let message = || translate_line!("cli-collections-noted", loan = print::id(arguments.loan));
-    print_stdout(&output(&document, json, message)?)?;
+    let message = || translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
+    print_stdout(&format_report(&document, json, message)?)?;
     Ok(Exit::Done)
 }
 
 /// Runs `fen collections promise`.
-pub(super) fn promise(arguments: &Promise, json: bool) -> Result<Exit, Failure> {
+pub(super) fn promise(arguments: &PaymentPromiseArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let case = existing_case(books.as_ref(), arguments.loan)?;
     let (id, minor) =
-        (arguments.id.unwrap_or_else(order::new_id), order::amount(&arguments.amount, case.ledger)?);
-    let outcome = require_success(collections::promise(books.as_ref(), &case, id, minor, arguments.date)?)?;
+        (arguments.id.unwrap_or_else(order::new_id), order::parse_amount(&arguments.amount, case.ledger)?);
+    let outcome = require_success(collections::record_payment_promise(
+        books.as_ref(),
+        &case,
+        id,
+        minor,
+        arguments.date,
+    )?)?;
     let message = translate!(
         "cli-collections-promised",
-        amount = order::money(case.ledger, minor),
+        amount = order::format_money(case.ledger, minor),
         date = arguments.date
     );
     print_outcome(&outcome, &[("id", id)], &message, json)

@@ -1,6 +1,6 @@
 //! `fen collections list`, `due` and `remind`.
 
-use super::selection::{LoanSelection, amount, borrower, case_json, output};
+use super::selection::{LoanSelection, borrower_details, case_json, format_amount, format_report};
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -11,7 +11,7 @@ use clap::Args;
 use fen_connection::Connection;
 use fen_customers::{CustomerDetails, DetailField};
 use fen_json::collections::{
-    CollectionCase, DuesQuery, ListCursor, PAGE_LOANS_MAX, WorkList, WorkListQuery, WorkOrder,
+    CollectionCase, ListCursor, LoansDueSoonQuery, PAGE_LOANS_MAX, WorkList, WorkListQuery, WorkListSortOrder,
 };
 use fen_workflows::collections;
 use serde_json::{Value, json};
@@ -22,14 +22,14 @@ use std::path::PathBuf;
 #[command(after_help = "Examples:
   fen collections list --data ./books
   fen collections list --branch north --days-min 31 --days-max 90 --by-amount --data ./books")]
-pub(super) struct List {
+pub(super) struct WorkListArguments {
     #[command(flatten)]
     overdue: OverdueSelection,
     /// Only loans with at least this much outstanding principal, such as 500.00.
     #[arg(long, value_name = "AMOUNT")]
     amount_min: Option<String>,
     /// The currency of --amount-min, as an ISO 4217 code.
-    #[arg(long, value_name = "CODE", default_value = "CNY", value_parser = currency)]
+    #[arg(long, value_name = "CODE", default_value = "CNY", value_parser = parse_currency)]
     currency: u32,
     /// Put the largest outstanding principal first.
     #[arg(long)]
@@ -44,7 +44,7 @@ pub(super) struct List {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen collections due --days 3 --officer anna --data ./books")]
-pub(super) struct DueSoon {
+pub(super) struct DueSoonArguments {
     /// The number of days after the business date to include.
     #[arg(long, value_name = "N", default_value_t = 7, value_parser = clap::value_parser!(u32).range(..=366))]
     days: u32,
@@ -63,7 +63,7 @@ pub(super) struct DueSoon {
   fen collections remind --due-within 3 --data ./books
 
 A loan gets at most one reminder event per business day, so the command is safe to repeat.")]
-pub(super) struct Remind {
+pub(super) struct RemindArguments {
     #[command(flatten)]
     overdue: OverdueSelection,
     /// Remind of the instalments due in the next N days, instead of overdue ones.
@@ -106,7 +106,7 @@ struct PageArguments {
     after: Option<ListCursor>,
 }
 
-fn currency(code: &str) -> Result<u32, String> {
+fn parse_currency(code: &str) -> Result<u32, String> {
     let currency = fen_terms::Currency::from_code(&code.to_ascii_uppercase());
     currency
         .map(fen_terms::Currency::number)
@@ -114,38 +114,40 @@ fn currency(code: &str) -> Result<u32, String> {
 }
 
 /// Runs `fen collections list`.
-pub(super) fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
+pub(super) fn list(arguments: &WorkListArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let minimum = arguments.amount_min.as_deref().map(|text| order::amount(text, arguments.currency));
+    let minimum = arguments.amount_min.as_deref().map(|text| order::parse_amount(text, arguments.currency));
     let query = WorkListQuery {
         amount_min: u64::try_from(minimum.transpose()?.unwrap_or_default()).unwrap_or(u64::MAX),
-        sort: if arguments.by_amount { WorkOrder::Amount } else { WorkOrder::DaysPastDue },
+        sort: if arguments.by_amount { WorkListSortOrder::Amount } else { WorkListSortOrder::DaysPastDue },
         ..arguments.overdue.query(arguments.page.limit, arguments.page.after)
     };
-    print_page(&collections::work_list(books.as_ref(), query)?, &arguments.books, json)
+    print_page(&collections::overdue_loans(books.as_ref(), query)?, &arguments.books, json)
 }
 
 /// Runs `fen collections due`.
-pub(super) fn due(arguments: &DueSoon, json: bool) -> Result<Exit, Failure> {
+pub(super) fn due(arguments: &DueSoonArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let PageArguments { limit, after } = arguments.page;
-    let query = DuesQuery { filter: arguments.selection.filter(), days: arguments.days, limit, after };
-    print_page(&collections::dues(books.as_ref(), query)?, &arguments.books, json)
+    let query =
+        LoansDueSoonQuery { filter: arguments.selection.filter(), days: arguments.days, limit, after };
+    print_page(&collections::loans_due_soon(books.as_ref(), query)?, &arguments.books, json)
 }
 
 fn row(case: &CollectionCase, details: &CustomerDetails) -> Vec<String> {
-    let next_due = case.next_due_on.map(|day| format!("{} {}", day.0, amount(case.ledger, case.next_due)));
+    let next_due =
+        case.next_due_on.map(|day| format!("{} {}", day.0, format_amount(case.ledger, case.next_due)));
     let promise = case
         .promises
         .last()
         .map(|promise| format!("{} {}", promise.due_on.0, crate::i18n::translate_name(&promise.state)));
     vec![
-        print::id(case.loan_id.0),
+        print::format_id(case.loan_id.0),
         details.get(DetailField::Name).to_owned(),
         details.get(DetailField::Phone).replace('\n', " "),
         case.days_past_due.to_string(),
-        amount(case.ledger, case.overdue),
-        amount(case.ledger, case.principal),
+        format_amount(case.ledger, case.overdue),
+        format_amount(case.ledger, case.principal),
         next_due.unwrap_or_default(),
         case.officer.clone(),
         case.branch.clone(),
@@ -154,13 +156,13 @@ fn row(case: &CollectionCase, details: &CustomerDetails) -> Vec<String> {
 }
 
 fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Exit, Failure> {
-    let file = customer::file_of(books)?;
-    let borrowers = page.loans.iter().map(|case| borrower(file.as_ref(), case));
+    let file = customer::customer_file_of_ledger(books)?;
+    let borrowers = page.loans.iter().map(|case| borrower_details(file.as_ref(), case));
     let borrowers = borrowers.collect::<Result<Vec<_>, Failure>>()?;
     let cases = || page.loans.iter().zip(&borrowers);
     let mut document = json!(page);
     document["loans"] = cases().map(|(case, details)| case_json(case, details)).collect::<Value>();
-    print_stdout(&output(&document, json, || {
+    print_stdout(&format_report(&document, json, || {
         let columns = [
             Column::Number(text!("cli-collections-loan")),
             Column::Text(text!("cli-collections-borrower")),
@@ -185,25 +187,30 @@ fn print_page(page: &WorkList, books: &LedgerArguments, json: bool) -> Result<Ex
     Ok(Exit::Done)
 }
 
-impl Remind {
+impl RemindArguments {
     fn page(&self, books: &dyn Connection, after: Option<ListCursor>) -> Result<WorkList, Failure> {
         Ok(match self.due_within {
             Some(days) => {
                 let filter = self.overdue.selection.filter();
-                collections::dues(books, DuesQuery { filter, days, limit: PAGE_LOANS_MAX, after })?
+                collections::loans_due_soon(
+                    books,
+                    LoansDueSoonQuery { filter, days, limit: PAGE_LOANS_MAX, after },
+                )?
             }
-            None => collections::work_list(books, self.overdue.query(PAGE_LOANS_MAX, after))?,
+            None => collections::overdue_loans(books, self.overdue.query(PAGE_LOANS_MAX, after))?,
         })
     }
 }
 
 /// Runs `fen collections remind`.
-pub(super) fn remind(arguments: &Remind, json: bool) -> Result<Exit, Failure> {
+pub(super) fn remind(arguments: &RemindArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.documents.books.open()?;
     let (mut loans, mut reminded, mut after) = (Vec::new(), 0_usize, None);
     loop {
         let page = arguments.page(books.as_ref(), after)?;
-        for (case, outcome) in page.loans.iter().zip(collections::remind(books.as_ref(), &page.loans)?) {
+        for (case, outcome) in
+            page.loans.iter().zip(collections::record_reminders(books.as_ref(), &page.loans)?)
+        {
             // The borrower may have repaid the loan since the page was read.
             if outcome.status != "loan_has_nothing_to_collect" {
                 reminded += usize::from(!order::require_success(outcome)?.is_duplicate());
@@ -224,6 +231,6 @@ pub(super) fn remind(arguments: &Remind, json: bool) -> Result<Exit, Failure> {
         text += &translate_line!("cli-collections-letters", folder = folder.display());
     }
     let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});
-    print_stdout(&output(&document, json, || text)?)?;
+    print_stdout(&format_report(&document, json, || text)?)?;
     Ok(Exit::Done)
 }

@@ -1,25 +1,25 @@
 //! `fen collections quality`, `roll-rates` and `vintages`.
 
-use super::selection::{LoanSelection, output};
+use super::selection::{LoanSelection, format_report};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::day;
+use crate::ids::parse_day;
 use crate::print::{self, Column};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use fen_json::collections::{GroupBy, PortfolioQuery, QualityRow, RollRow, VintagePoint};
+use fen_json::collections::{GroupBy, PortfolioQualityRow, PortfolioQuery, RollRateRow, VintagePoint};
 use fen_json::responses::Date;
 use fen_terms::Day;
 use fen_workflows::collections;
 
 #[derive(Args, Debug)]
-pub(super) struct Breakdown {
+pub(super) struct BreakdownArguments {
     /// The breakdown.
-    #[arg(long, value_name = "BY", default_value = "total", value_parser = group_by())]
+    #[arg(long, value_name = "BY", default_value = "total", value_parser = group_by_parser())]
     by: GroupBy,
     /// A closed month-end, such as 2026-03-31 [default: now].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     as_of: Option<Day>,
     #[command(flatten)]
     selection: LoanSelection,
@@ -33,15 +33,15 @@ pub(super) struct ReportArguments {
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(..=600))]
     months: u32,
     #[command(flatten)]
-    breakdown: Breakdown,
+    breakdown: BreakdownArguments,
 }
 
-fn group_by() -> impl TypedValueParser<Value = GroupBy> {
+fn group_by_parser() -> impl TypedValueParser<Value = GroupBy> {
     PossibleValuesParser::new(GroupBy::ALL.map(GroupBy::name))
         .map(|name| GroupBy::ALL.into_iter().find(|by| by.name() == name).unwrap_or_default())
 }
 
-impl Breakdown {
+impl BreakdownArguments {
     fn query(&self, months: u32) -> PortfolioQuery {
         PortfolioQuery { filter: self.selection.filter(), by: self.by, as_of: self.as_of, months }
     }
@@ -54,11 +54,11 @@ impl Breakdown {
     }
 }
 
-fn month(month_end: Option<Date>) -> String {
+fn format_month_end(month_end: Option<Date>) -> String {
     month_end.map_or_else(|| translate!("cli-collections-now"), |day| day.0.to_string())
 }
 
-fn share(percent: Option<&String>) -> String {
+fn format_percent(percent: Option<&String>) -> String {
     percent.map_or_else(|| "-".to_owned(), |percent| format!("{percent} %"))
 }
 
@@ -67,9 +67,10 @@ fn table(columns: &[Column], rows: Vec<Vec<String>>) -> String {
 }
 
 /// Runs `fen collections quality`.
-pub(super) fn quality(arguments: &ReportArguments, json: bool) -> Result<Exit, Failure> {
+pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Result<Exit, Failure> {
     let breakdown = &arguments.breakdown;
-    let report = collections::quality(breakdown.books.open()?.as_ref(), breakdown.query(arguments.months))?;
+    let report =
+        collections::portfolio_quality(breakdown.books.open()?.as_ref(), breakdown.query(arguments.months))?;
     let columns = [
         Column::Text(""),
         Column::Text(text!("cli-collections-month-end")),
@@ -84,23 +85,23 @@ pub(super) fn quality(arguments: &ReportArguments, json: bool) -> Result<Exit, F
         Column::Number(text!("cli-collections-disbursed")),
         Column::Number(text!("cli-collections-written-off")),
     ];
-    let row = |row: &QualityRow| {
+    let row = |row: &PortfolioQualityRow| {
         vec![
             breakdown.group(row.ledger, &row.group),
-            month(row.month_end),
+            format_month_end(row.month_end),
             row.loans.to_string(),
             print::money(row.ledger, row.principal.0),
-            share(row.par_30_percent.as_ref()),
-            share(row.par_90_percent.as_ref()),
+            format_percent(row.par_30_percent.as_ref()),
+            format_percent(row.par_90_percent.as_ref()),
             print::money(row.ledger, row.restructured.0),
             print::money(row.ledger, row.due.0),
             print::money(row.ledger, row.collected.0),
-            share(row.collection_percent.as_ref()),
+            format_percent(row.collection_percent.as_ref()),
             print::money(row.ledger, row.disbursed.0),
             print::money(row.ledger, row.written_off.0),
         ]
     };
-    print_stdout(&output(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
+    print_stdout(&format_report(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
     Ok(Exit::Done)
 }
 
@@ -118,23 +119,23 @@ pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit
         Column::Number(text!("cli-collections-principal")),
         Column::Number(text!("cli-collections-roll-rate")),
     ];
-    let row = |row: &RollRow| {
+    let row = |row: &RollRateRow| {
         vec![
             breakdown.group(row.ledger, &row.group),
-            month(row.month_end),
+            format_month_end(row.month_end),
             i18n::display_name(&row.from),
             i18n::display_name(&row.to),
             row.loans.to_string(),
             print::money(row.ledger, row.principal.0),
-            share(row.percent.as_ref()),
+            format_percent(row.percent.as_ref()),
         ]
     };
-    print_stdout(&output(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
+    print_stdout(&format_report(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
     Ok(Exit::Done)
 }
 
 /// Runs `fen collections vintages`.
-pub(super) fn vintages(breakdown: &Breakdown, json: bool) -> Result<Exit, Failure> {
+pub(super) fn vintages(breakdown: &BreakdownArguments, json: bool) -> Result<Exit, Failure> {
     let report = collections::vintage_curves(breakdown.books.open()?.as_ref(), breakdown.query(0))?;
     let columns = [
         Column::Text(""),
@@ -154,10 +155,10 @@ pub(super) fn vintages(breakdown: &Breakdown, json: bool) -> Result<Exit, Failur
             print::money(point.ledger, point.disbursed.0),
             print::money(point.ledger, point.principal.0),
             print::money(point.ledger, point.written_off.0),
-            share(point.bad_30_percent.as_ref()),
-            share(point.bad_90_percent.as_ref()),
+            format_percent(point.bad_30_percent.as_ref()),
+            format_percent(point.bad_90_percent.as_ref()),
         ]
     };
-    print_stdout(&output(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
+    print_stdout(&format_report(&report, json, || table(&columns, report.rows.iter().map(row).collect()))?)?;
     Ok(Exit::Done)
 }

@@ -1,13 +1,13 @@
 //! Shared parts of the `fen collections` commands: the selection of loans, and borrowers' contact details.
 
 use crate::exit::Failure;
-use crate::ids::{id, person};
+use crate::ids::{parse_id_or_iban, user_name_parser};
 use crate::order::to_json_line;
 use crate::print;
 use clap::Args;
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::{CollectionCase, LoanFilter};
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_workflows::collections::customer_of;
 use serde_json::{Value, json};
 
@@ -15,13 +15,13 @@ use serde_json::{Value, json};
 #[derive(Args, Debug)]
 pub(super) struct LoanSelection {
     /// Only this loan product; repeat it for several.
-    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: Vec<u128>,
     /// Only the loans of this officer; "" selects those without one.
-    #[arg(long, value_name = "NAME", value_parser = person())]
+    #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
     officer: Option<String>,
     /// Only the loans of this branch; "" selects those without one.
-    #[arg(long, value_name = "NAME", value_parser = person())]
+    #[arg(long, value_name = "NAME", value_parser = user_name_parser())]
     branch: Option<String>,
 }
 
@@ -36,7 +36,10 @@ impl LoanSelection {
 }
 
 /// Returns the details of a loan's borrower, which are empty if the customer file has none.
-pub(super) fn borrower(file: &dyn CustomerFile, case: &CollectionCase) -> Result<CustomerDetails, Failure> {
+pub(super) fn borrower_details(
+    file: &dyn CustomerFile,
+    case: &CollectionCase,
+) -> Result<CustomerDetails, Failure> {
     Ok(file.details(customer_of(case))?.unwrap_or_default())
 }
 
@@ -50,12 +53,12 @@ pub(super) fn case_json(case: &CollectionCase, details: &CustomerDetails) -> Val
 }
 
 /// Formats an amount with its currency.
-pub(super) fn amount(ledger: u32, minor: Minor) -> String {
+pub(super) fn format_amount(ledger: u32, minor: MinorUnits) -> String {
     format!("{} {}", print::money(ledger, minor.0), print::currency(ledger))
 }
 
 /// Returns a report as JSON, or else as text.
-pub(super) fn output(
+pub(super) fn format_report(
     report: &impl serde::Serialize,
     json: bool,
     text: impl FnOnce() -> String,

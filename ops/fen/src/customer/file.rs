@@ -1,11 +1,11 @@
 //! `fen customer find`, `import`, `erase`, `backup`, `restore`: the customer file, which stores the names
 //! that the ledger does not.
 
-use crate::batch::Bank;
-use crate::books::{LedgerArguments, LedgerLocation, cluster};
+use crate::batch::LedgerWithPaymentFiles;
+use crate::books::{LedgerArguments, LedgerLocation, connect_to_cluster};
 use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column};
 use clap::Args;
 use fen_connection::ConnectionError;
@@ -15,7 +15,7 @@ use fen_customers::{
 };
 use fen_paper::SentStatements;
 use fen_tabular::TextEncoding;
-use fen_workflows::customer::{self, Unsettled};
+use fen_workflows::customer::{self, UnsettledObligation};
 use serde_json::json;
 use std::collections::HashSet;
 use std::fs::File;
@@ -24,7 +24,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The customer file's subdirectory within a data directory.
-const DIR_NAME: &str = "customers";
+const CUSTOMER_FILE_DIR: &str = "customers";
 
 /// Number of customers imported per batch.
 const IMPORT_BATCH_SIZE: usize = 500;
@@ -38,12 +38,14 @@ const LISTED_ROWS_MAX: usize = 10_000;
 /// Opens the customer file of a ledger. The ledger must be open, which guarantees exclusive access.
 pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
     Ok(match books.location() {
-        LedgerLocation::Directory(directory) => Arc::new(CustomerStore::new(directory.join(DIR_NAME), 0)),
-        LedgerLocation::Cluster(connection) => Arc::new(cluster(&connection)?),
+        LedgerLocation::Directory(directory) => {
+            Arc::new(CustomerStore::new(directory.join(CUSTOMER_FILE_DIR), 0))
+        }
+        LedgerLocation::Cluster(connection) => Arc::new(connect_to_cluster(&connection)?),
     })
 }
 
-fn customers(count: u64) -> String {
+fn format_customer_count(count: u64) -> String {
     if count == 1 {
         translate!("cli-customer-count-customer", count = print::count(count))
     } else {
@@ -71,7 +73,7 @@ pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
   fen customer find 王 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 Exit codes: 0 found, 1 no match.")]
-pub(super) struct Find {
+pub(super) struct FindCustomerArguments {
     /// Parts of a name, in any order.
     #[arg(value_name = "TEXT", required = true)]
     text: Vec<String>,
@@ -82,8 +84,8 @@ pub(super) struct Find {
     books: LedgerArguments,
 }
 
-/// Runs the [`Find`] command.
-pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
+/// Runs the [`FindCustomerArguments`] command.
+pub(super) fn find(options: &FindCustomerArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
     let CustomerMatches { found, missing_shards } =
         open_customer_file(&options.books)?.search(&options.text.join(" "), options.limit)?;
@@ -131,18 +133,18 @@ The file needs a column with the customer's number and one with names; addresses
 if present. Columns are recognised by their usual names in English, Chinese and German: 'customer number', '客户号', 'name', '姓名'. Empty
 cells change nothing, so the same file can be imported again. Names go into the customer file, never into the ledger: docs/customers.md.
 Exit codes: 0 all were imported, 1 some rows were rejected.")]
-pub(super) struct Import {
+pub(super) struct ImportCustomersArguments {
     /// The CSV; - reads standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
     /// The text's encoding, such as gb18030 [default: UTF-8, unless the file says otherwise].
-    #[arg(long, value_name = "NAME", value_parser = encoding)]
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
     encoding: Option<TextEncoding>,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
-fn encoding(name: &str) -> Result<TextEncoding, String> {
+fn parse_encoding(name: &str) -> Result<TextEncoding, String> {
     TextEncoding::from_label(name).ok_or_else(|| translate!("cli-customer-is-not-known-encoding", name))
 }
 
@@ -170,8 +172,8 @@ fn store_rows(
     Ok((count, if changes.is_empty() { Vec::new() } else { file.change(changes)? }))
 }
 
-/// Runs the [`Import`] command.
-pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
+/// Runs the [`ImportCustomersArguments`] command.
+pub(super) fn import(options: &ImportCustomersArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open_or_create()?;
     let file = open_customer_file(&options.books)?;
     let invalid_input =
@@ -240,7 +242,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
         }
         print_stdout(&translate_line!(
             "cli-customer-imported-rejected-rows",
-            imported = customers(imported),
+            imported = format_customer_count(imported),
             rejected = rejected_count
         ))?;
     }
@@ -255,22 +257,26 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
 The customer must have no money and no loan left. Accounts and payments stay in the ledger, under the customer's number. In backups the name
 can be read until the copies of the keys expire. On a terminal, fen asks for confirmation.
 Exit codes: 0 erased, 1 rejected.")]
-pub(super) struct Erase {
+pub(super) struct EraseCustomerArguments {
     /// The customer's number, or one of the customer's accounts.
-    #[arg(value_name = "CUSTOMER", value_parser = id)]
+    #[arg(value_name = "CUSTOMER", value_parser = parse_id_or_iban)]
     customer: u128,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
-/// Runs the [`Erase`] command.
-pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
-    let bank = Bank::with_default_directory(options.books.open()?, options.books.directory());
-    let (connection, number) = (&bank.books, customer::of(options.customer));
-    match customer::unsettled(connection.as_ref(), &customer::accounts(connection.as_ref(), number)?)? {
+/// Runs the [`EraseCustomerArguments`] command.
+pub(super) fn erase(options: &EraseCustomerArguments, json: bool) -> Result<Exit, Failure> {
+    let bank =
+        LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.directory());
+    let (connection, number) = (&bank.books, customer::customer_number(options.customer));
+    match customer::first_unsettled_obligation(
+        connection.as_ref(),
+        &customer::accounts(connection.as_ref(), number)?,
+    )? {
         None => {}
         Some(item) => {
-            return Err(unsettled(&item).help(text!("cli-customer-settle-it-first")));
+            return Err(unsettled_failure(&item).help(text!("cli-customer-settle-it-first")));
         }
     }
     if confirm::is_interactive()
@@ -299,12 +305,12 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Returns the error that describes why a customer cannot be closed or erased.
-pub(super) fn unsettled(item: &Unsettled) -> Failure {
+pub(super) fn unsettled_failure(item: &UnsettledObligation) -> Failure {
     Failure::rejected(match item {
-        Unsettled::Account(account) => {
-            translate!("cli-customer-account-is-not-settled", account = print::id(account.get()))
+        UnsettledObligation::Account(account) => {
+            translate!("cli-customer-account-is-not-settled", account = print::format_id(account.get()))
         }
-        Unsettled::Loan(loan) => translate!("cli-customer-loan-is-not-repaid", loan),
+        UnsettledObligation::Loan(loan) => translate!("cli-customer-loan-is-not-repaid", loan),
     })
 }
 
@@ -338,7 +344,7 @@ impl BackupDirectories {
   fen customer backup /backup/customers --keys /safe/customers --data ./books
 
 Copies of keys older than --key-days are deleted. After that, customers who were erased earlier cannot be read from any backup.")]
-pub(super) struct Backup {
+pub(super) struct CustomerBackupArguments {
     #[command(flatten)]
     folders: BackupDirectories,
     /// The retention period of key copies, in days.
@@ -348,15 +354,15 @@ pub(super) struct Backup {
     books: LedgerArguments,
 }
 
-/// Runs the [`Backup`] command.
-pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
+/// Runs the [`CustomerBackupArguments`] command.
+pub(super) fn backup(options: &CustomerBackupArguments, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
     let summary =
         back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
     print_stdout(&if json {
         json!({"customers": summary.customers, "expired": summary.expired}).to_string() + "\n"
     } else {
-        let (copied, expired) = (customers(summary.customers), summary.expired);
+        let (copied, expired) = (format_customer_count(summary.customers), summary.expired);
         translate_line!(
             "cli-customer-copied-deleted-copies-of-keys-that-were",
             copied,
@@ -374,7 +380,7 @@ pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
 
 Changes made since the backup are kept. For a cluster, specify the data directory of a stopped node: the other nodes receive the data when it
 restarts.")]
-pub(super) struct Restore {
+pub(super) struct CustomerRestoreArguments {
     #[command(flatten)]
     folders: BackupDirectories,
     /// The data directory.
@@ -382,13 +388,14 @@ pub(super) struct Restore {
     data: PathBuf,
 }
 
-/// Runs the [`Restore`] command.
-pub(super) fn restore(options: &Restore, json: bool) -> Result<Exit, Failure> {
-    let restored = put_back(&options.folders.open()?, &CustomerStore::new(options.data.join(DIR_NAME), 0))?;
+/// Runs the [`CustomerRestoreArguments`] command.
+pub(super) fn restore(options: &CustomerRestoreArguments, json: bool) -> Result<Exit, Failure> {
+    let restored =
+        put_back(&options.folders.open()?, &CustomerStore::new(options.data.join(CUSTOMER_FILE_DIR), 0))?;
     print_stdout(&if json {
         json!({ "customers": restored }).to_string() + "\n"
     } else {
-        translate_line!("cli-customer-restored-restored", restored = customers(restored))
+        translate_line!("cli-customer-restored-restored", restored = format_customer_count(restored))
     })?;
     Ok(Exit::Done)
 }

@@ -6,16 +6,20 @@ use fen_connection::Connection;
 use fen_credit::Decider;
 
 /// Rejects a product that does not exist or has a different currency, and a ledger without a business date.
-pub(super) fn check(books: &dyn Connection, product: u128, decider: &Decider) -> Result<(), Failure> {
+pub(super) fn check_disbursement_product(
+    books: &dyn Connection,
+    product: u128,
+    decider: &Decider,
+) -> Result<(), Failure> {
     let found = books.products(vec![product])?.pop().flatten();
     let Some(ledger) = found.and_then(|found| found.fields["ledger"].as_u64()) else {
-        return Err(Failure::rejected(format!("product {} does not exist", print::id(product))));
+        return Err(Failure::rejected(format!("product {} does not exist", print::format_id(product))));
     };
     let currency = decider.policy().currency;
     if ledger != u64::from(currency.number()) {
         let message = format!(
             "the policy is in {currency}, but product {} is in a different currency",
-            print::id(product)
+            print::format_id(product)
         );
         return Err(Failure::rejected(message));
     }

@@ -5,7 +5,7 @@ use super::{LineDecider, now};
 use crate::exit::Failure;
 use fen_connection::Connection;
 use fen_credit::{FeatureReader, Scratch};
-use fen_json::{FieldError, Json, Path, id, required, text};
+use fen_json::{FieldError, FieldPath, Json, id, required, text};
 use fen_workflows::credit::case::{Field, LineErrors, ParseContext, from_fields};
 use std::collections::BTreeMap;
 
@@ -75,7 +75,8 @@ impl<'b> PolicyCache<'b> {
         if self.loaded.contains_key(&policy_key) {
             return Ok(policy_key);
         }
-        let invalid = |field: &str, failure: &Failure| Path::Root.field(field).error(failure.to_string());
+        let invalid =
+            |field: &str, failure: &Failure| FieldPath::Root.field(field).error(failure.to_string());
         let (policy, disburse) = &policy_key;
         let line_decider = LineDecider::open(policy.as_ref(), Some(books), *disburse, true);
         let line_decider = line_decider.map_err(|failure| invalid("policy", &failure))?;
@@ -87,7 +88,7 @@ impl<'b> PolicyCache<'b> {
 
 /// Returns the policy that a line specifies and the product under which to disburse.
 fn parse_policy_key(fields: &[Field]) -> Result<(String, Option<u128>), FieldError> {
-    let line = Path::Root;
+    let line = FieldPath::Root;
     let find = |name: &str| fields.iter().find(|(field, _)| field == name).map(|(_, value)| value);
     let policy = text(required(find("policy"), &line, "policy")?, &line.field("policy"))?;
     let disburse = find("disburse").map(|value| id(value, &line.field("disburse"))).transpose()?;

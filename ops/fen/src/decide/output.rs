@@ -4,7 +4,7 @@ use crate::model::ReasonJson;
 use crate::print;
 use fen_book::agreement::status::AgreementStatus;
 use fen_credit::{Cause, Decider, Decision, PolicyOutcome};
-use fen_workflows::credit::case::Case;
+use fen_workflows::credit::case::CreditApplication;
 use fen_workflows::credit::record::{Disbursement, RecordedDecision, is_recorded};
 use serde::Serialize;
 use uuid::Uuid;
@@ -29,7 +29,7 @@ pub(super) struct DecisionJson<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     other_model: Option<OtherModelJson>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    shared: Vec<SharedJson>,
+    shared: Vec<SharedRecordJson>,
     #[serde(skip_serializing_if = "Option::is_none")]
     recorded: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -44,7 +44,7 @@ struct DisbursementJson {
 }
 
 #[derive(Serialize)]
-struct SharedJson {
+struct SharedRecordJson {
     consent: String,
     record: String,
 }
@@ -57,7 +57,11 @@ struct OtherModelJson {
 }
 
 impl<'a> DecisionJson<'a> {
-    pub(super) fn new(decision: &'a Decision, case: &'a Case, result: &RecordedDecision) -> Self {
+    pub(super) fn new(
+        decision: &'a Decision,
+        case: &'a CreditApplication,
+        result: &RecordedDecision,
+    ) -> Self {
         Self {
             id: case.id.as_deref(),
             decision: decision.outcome.name(),
@@ -81,7 +85,7 @@ impl<'a> DecisionJson<'a> {
             shared: decision
                 .shared
                 .iter()
-                .map(|shared| SharedJson {
+                .map(|shared| SharedRecordJson {
                     consent: Uuid::from_u128(shared.consent).to_string(),
                     record: shared.record.to_string(),
                 })
@@ -111,7 +115,7 @@ fn reasons<'a>(decision: &'a Decision) -> Vec<ReasonJson<'a>> {
 /// Formats a decision as text, followed by its strongest reasons.
 pub(super) fn format_decision(
     decision: &Decision,
-    case: &Case,
+    case: &CreditApplication,
     line: u64,
     decider: &Decider,
     result: &RecordedDecision,
@@ -145,7 +149,7 @@ pub(super) fn format_decision(
         .map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
     let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
         if paid_out.is_disbursed() {
-            format!("  disbursed: loan {}\n", print::id(paid_out.loan_id))
+            format!("  disbursed: loan {}\n", print::format_id(paid_out.loan_id))
         } else {
             format!("  not disbursed: {}\n", paid_out.status.name().replace('_', " "))
         }

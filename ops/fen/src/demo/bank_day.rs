@@ -35,7 +35,7 @@ pub(super) fn run(ledger: &Ledger) -> Result<String, Failure> {
     day.salary_and_card()?;
     day.rejected_rent()?;
     day.partial_post()?;
-    day.chain()?;
+    day.show_linked_transfers()?;
     Ok(day.out)
 }
 
@@ -129,7 +129,7 @@ impl BankDay<'_> {
         self.balances()
     }
 
-    fn chain(&mut self) -> Result<(), Failure> {
+    fn show_linked_transfers(&mut self) -> Result<(), Failure> {
         self.append(&heading("5. All or nothing"));
         let linked = |transfer| Transfer { flags: TransferFlags::LINKED, ..transfer };
         let chain = [

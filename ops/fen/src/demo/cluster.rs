@@ -10,7 +10,7 @@ use crate::verify::found_in_cluster;
 use fen_api::{Client, Network};
 use fen_book::loan::order::LoanOrder;
 use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
-use fen_cluster::local::{Hosts, Layout, LocalCluster, open_consoles};
+use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, enable_browser_consoles};
 use fen_connection::{Connection, report_query};
 use fen_json::loans::business_date;
 use fen_json::product_values::read_product;
@@ -22,13 +22,13 @@ use std::time::{Duration, Instant};
 
 const BANK: AccountId = AccountId::new(u128::MAX << 64 | 1);
 const PAYEE: AccountId = AccountId::new(9 << 64 | 1);
-const PAYERS: u128 = 4;
-const BATCH: u128 = 100;
+const PAYER_COUNT: u128 = 4;
+const TRANSFERS_PER_BATCH: u128 = 100;
 /// Number of batches acknowledged before the leader is killed, and again afterwards.
 const BATCHES_PER_PHASE: u64 = if cfg!(debug_assertions) { 20 } else { 100 };
-const LOANS: u128 = 200;
+const LOAN_COUNT: u128 = 200;
 /// A one-year microloan with twelve monthly instalments, collected from the borrower's account.
-const PRODUCT: &str = r#"
+const MICROLOAN_PRODUCT_TOML: &str = r#"
 id = 1
 ledger = 156
 annual_rate = "12"
@@ -38,7 +38,7 @@ amortisation = "equal_instalment"
 auto_debit = true
 provisioning = { normal = "1", special_mention = "2", substandard = "25", doubtful = "50", loss = "100" }
 "#;
-const DAYS: [&str; 3] = ["2026-04-02", "2026-05-02", "2026-06-02"];
+const DAY_END_DATES: [&str; 3] = ["2026-04-02", "2026-05-02", "2026-06-02"];
 
 /// The results of the cluster demo.
 pub(super) struct ClusterDemo {
@@ -64,13 +64,13 @@ struct Portfolio {
 pub(super) fn start_nodes(directory: &Path, serves_console: bool) -> Result<LocalCluster, Failure> {
     let to_failure =
         |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
-    let port = Layout::free_port(3).map_err(|error| to_failure(&error))?;
-    let files = Layout { nodes: 3, port, is_plaintext: false, hosts: Hosts::Loopback }
-        .files(directory)
+    let port = LocalClusterLayout::free_port(3).map_err(|error| to_failure(&error))?;
+    let files = LocalClusterLayout { nodes: 3, port, is_plaintext: false, hosts: NodeIpAssignment::Loopback }
+        .ensure_config_files(directory)
         .map_err(|error| to_failure(&error))?;
     if serves_console {
-        let port = Layout::free_port(3).map_err(|error| to_failure(&error))?;
-        open_consoles(&files, port).map_err(|error| to_failure(&error))?;
+        let port = LocalClusterLayout::free_port(3).map_err(|error| to_failure(&error))?;
+        enable_browser_consoles(&files, port).map_err(|error| to_failure(&error))?;
     }
     let program = std::env::current_exe().map_err(|error| to_failure(&error))?;
     // Node logs are for operators and would interleave with the tour's output.
@@ -120,7 +120,7 @@ async fn kill_the_leader(
     client: &Client,
 ) -> Result<(Vec<TransferId>, u128), Failure> {
     let (stop, acked_batches) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
-    let payers: Vec<_> = (1..=PAYERS)
+    let payers: Vec<_> = (1..=PAYER_COUNT)
         .map(|payer| {
             tokio::spawn(send_payments(client.clone(), payer << 64, stop.clone(), acked_batches.clone()))
         })
@@ -163,7 +163,8 @@ async fn send_payments(
     let mut acknowledged = Vec::new();
     let mut next = first;
     while !stop.load(Ordering::Relaxed) {
-        let batch: Vec<_> = (next..next + BATCH).map(|id| payment(id, BANK, PAYEE, 1)).collect();
+        let batch: Vec<_> =
+            (next..next + TRANSFERS_PER_BATCH).map(|id| payment(id, BANK, PAYEE, 1)).collect();
         for outcome in client.create_transfers(&batch).await.map_err(failure)? {
             if !matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
                 return Err(Failure::rejected(format!("a payment was rejected: {}", outcome.status)));
@@ -171,7 +172,7 @@ async fn send_payments(
         }
         acknowledged.extend(batch.iter().map(|payment| payment.id));
         acked_batches.fetch_add(1, Ordering::Relaxed);
-        next += BATCH;
+        next += TRANSFERS_PER_BATCH;
     }
     Ok(acknowledged)
 }
@@ -211,26 +212,26 @@ pub(super) fn expect_done<'a>(statuses: impl IntoIterator<Item = &'a str>) -> Re
 /// Disburses 200 microloans in one batch and collects them at three day-ends. Every tenth borrower has spent
 /// the whole loan.
 fn lend(cluster: &dyn Connection) -> Result<Portfolio, Failure> {
-    let product = fen_tabular::from_toml(PRODUCT).map_err(Failure::rejected)?;
+    let product = fen_tabular::from_toml(MICROLOAN_PRODUCT_TOML).map_err(Failure::rejected)?;
     expect_done([cluster.put_product(read_product(&product)?)?.status.name()])?;
     let open = |number| account(borrower(number), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-    let accounts: Vec<_> = (0..LOANS).map(open).collect();
+    let accounts: Vec<_> = (0..LOAN_COUNT).map(open).collect();
     expect_done(cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()))?;
-    let effective_on = business_date(input::day("effective_on", "2026-03-02")?);
+    let effective_on = business_date(input::parse_date("effective_on", "2026-03-02")?);
     let disburse = |number: u128| LoanOrder {
         id: 1 << 100 | number,
         loan_id: 7_000_000 + number,
         effective_on,
-        act: input::disbursement(1, borrower(number).get(), 120_000, None, None),
+        act: input::disbursement_action(1, borrower(number).get(), 120_000, None, None),
     };
-    let disbursements: Vec<_> = (0..LOANS).map(disburse).collect();
+    let disbursements: Vec<_> = (0..LOAN_COUNT).map(disburse).collect();
     expect_done(cluster.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()))?;
     let spend = |number| payment(2 << 100 | number, borrower(number), PAYEE, 120_000);
-    let payments: Vec<_> = (0..LOANS).step_by(10).map(spend).collect();
+    let payments: Vec<_> = (0..LOAN_COUNT).step_by(10).map(spend).collect();
     expect_done(cluster.create_transfers(&payments)?.iter().map(|outcome| outcome.status.name()))?;
-    for day in DAYS {
+    for day in DAY_END_DATES {
         expect_done([cluster
-            .run_day_end(business_date(input::day("through", day)?))?
+            .run_day_end(business_date(input::parse_date("through", day)?))?
             .outcome
             .status
             .name()])?;
@@ -256,7 +257,7 @@ impl ClusterDemo {
         };
         format!(
             "{}Three processes on this machine replicate one ledger; each write is durable on two of \
-             them before it is\nacknowledged. Four clients pay in batches of {BATCH}. The leader is \
+             them before it is\nacknowledged. Four clients pay in batches of {TRANSFERS_PER_BATCH}. The leader is \
              killed under load (signal 9), and the\nclients resume with the new leader after {} \
              ms:\n\n  acknowledged {:>10}\n  lost         {:>10}\n  duplicated   {:>10}\n{}{} loans \
              of 1,200.00 are disbursed in one batch, and three month-ends collect their instalments; \
@@ -268,7 +269,7 @@ impl ClusterDemo {
             count(self.lost),
             count(self.duplicated),
             heading("12. Loans on the cluster"),
-            count(LOANS),
+            count(LOAN_COUNT),
             count(*loans as u64),
             count(*past_due as u64),
             money(*principal),

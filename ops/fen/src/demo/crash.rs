@@ -19,7 +19,7 @@ use std::time::Instant;
 const PAYEE: AccountId = AccountId::new(4 << 64 | 1);
 /// First transfer id of this load. The earlier sections use lower ids.
 const FIRST_ID: u128 = 1_000_000;
-const BATCH: u128 = 1_000;
+const TRANSFERS_PER_BATCH: u128 = 1_000;
 /// Number of batches acknowledged before the kill. One more is in flight at that time.
 const ACKNOWLEDGED_BATCHES: u128 = 20;
 
@@ -78,7 +78,7 @@ fn send_load(child: &mut Child) -> Result<u64, Failure> {
     let mut acknowledged = 0_u64;
     let mut response = String::new();
     for batch in 0..=ACKNOWLEDGED_BATCHES {
-        let sent = input.write_all(command(batch).as_bytes()).and_then(|()| input.flush());
+        let sent = input.write_all(transfer_batch_command(batch).as_bytes()).and_then(|()| input.flush());
         sent.map_err(|_| exited_early())?;
         if batch < ACKNOWLEDGED_BATCHES {
             response.clear();
@@ -90,11 +90,11 @@ fn send_load(child: &mut Child) -> Result<u64, Failure> {
 }
 
 fn ids(batch: u128) -> impl Iterator<Item = u128> {
-    let first = FIRST_ID + batch * BATCH;
-    first..first + BATCH
+    let first = FIRST_ID + batch * TRANSFERS_PER_BATCH;
+    first..first + TRANSFERS_PER_BATCH
 }
 
-fn command(batch: u128) -> String {
+fn transfer_batch_command(batch: u128) -> String {
     let mut text = String::from("{\"op\":\"create_transfers\",\"events\":[");
     for (index, id) in ids(batch).enumerate() {
         let comma = if index > 0 { "," } else { "" };
@@ -126,7 +126,7 @@ fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashR
     let payee = ledger.lookup_accounts(&[PAYEE]).map_err(|error| ledger_stopped(&error))?;
     let paid = payee.into_iter().flatten().next().map_or(0, |account| account.credits_posted.get());
     let paid = u64::try_from(paid).unwrap_or(u64::MAX);
-    let unacknowledged = u64::try_from(BATCH).unwrap_or_default();
+    let unacknowledged = u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default();
     Ok(CrashReport {
         acknowledged,
         lost: acknowledged.saturating_sub(acknowledged_found),
@@ -148,7 +148,7 @@ impl CrashReport {
              `exists` for those.\nThe ledger was open again after {:.0} ms, with {} log entries \
              replayed.\n",
             heading("9. Crash recovery"),
-            count(u64::try_from(BATCH).unwrap_or_default()),
+            count(u64::try_from(TRANSFERS_PER_BATCH).unwrap_or_default()),
             count(u64::try_from(ACKNOWLEDGED_BATCHES).unwrap_or_default()),
             count(self.acknowledged),
             count(self.lost),

@@ -5,7 +5,7 @@ use super::bank_day::{self, CASH, CNY, payment};
 use super::heading;
 use crate::decide;
 use crate::exit::Failure;
-use crate::order::{CommandOutcome, account, agree, require_success};
+use crate::order::{CommandOutcome, change_agreement, require_account, require_success};
 use crate::print;
 use crate::receivable::on_receivable;
 use fen_book::agreement::command::AgreementAction;
@@ -19,32 +19,36 @@ use fen_workflows::{input, order};
 use std::path::Path;
 use std::sync::Arc;
 
-const CITY: AccountId = AccountId::new(80_001);
-const FUND: AccountId = AccountId::new(80_002);
-const STAFF: AccountId = AccountId::new(80_003);
+const CITY_ACCOUNT: AccountId = AccountId::new(80_001);
+const FUND_ACCOUNT: AccountId = AccountId::new(80_002);
+const STAFF_ACCOUNT: AccountId = AccountId::new(80_003);
 const SHOP: AccountId = AccountId::new(80_004);
 const BUYER: AccountId = AccountId::new(81_001);
-const SEATS: AccountId = AccountId::new(81_002);
-const STEEL: AccountId = AccountId::new(81_003);
+const SEAT_SUPPLIER_ACCOUNT: AccountId = AccountId::new(81_002);
+const STEELMAKER_ACCOUNT: AccountId = AccountId::new(81_003);
 const RECEIVABLE: u128 = 82_001;
 
 /// The credit policy and its scorecard, from the project's examples.
-const POLICY: [(&str, &str); 2] = [
+const CREDIT_POLICY_FILES: [(&str, &str); 2] = [
     ("policy.toml", include_str!("../../../examples/decisions/policy.toml")),
     ("scorecard.toml", include_str!("../../../examples/decisions/scorecard.toml")),
 ];
-const CASE: &str = r#"{"id": "A-17", "amount": "5000000", "features":
+const CREDIT_APPLICATION_JSON: &str = r#"{"id": "A-17", "amount": "5000000", "features":
     {"months_employed": 30, "home": "rent", "instalments_to_income": 0.15, "late_payments": 0}}"#;
 
 /// Runs all three scenarios and returns their text. `dir` receives the policy files.
 pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
     let connection = books.as_ref();
-    for id in [CITY, FUND, STAFF, SHOP, BUYER, SEATS, STEEL] {
+    for id in
+        [CITY_ACCOUNT, FUND_ACCOUNT, STAFF_ACCOUNT, SHOP, BUYER, SEAT_SUPPLIER_ACCOUNT, STEELMAKER_ACCOUNT]
+    {
         let account = bank_day::account(id, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         require_success(order::open_account(connection, account, None)?)?;
     }
-    close_days(connection, input::day("through", "2026-05-31")?)?;
-    Ok(earmarked_funds(connection)? + &found(connection)? + &decision(books, dir)?)
+    close_days(connection, input::parse_date("through", "2026-05-31")?)?;
+    Ok(earmarked_funds(connection)?
+        + &run_receivable_scenario(connection)?
+        + &run_credit_decision_scenario(books, dir)?)
 }
 
 /// Posts a payment and returns its status.
@@ -55,7 +59,7 @@ fn pay(
     to: AccountId,
     fen: u128,
 ) -> Result<String, Failure> {
-    Ok(order::pay(connection, &[payment(id, from, to, fen)])?.status)
+    Ok(order::post_transfers(connection, &[payment(id, from, to, fen)])?.status)
 }
 
 fn close_days(connection: &dyn Connection, through: Day) -> Result<(), Failure> {
@@ -71,20 +75,20 @@ fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
 }
 
 fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
-    expect_status(&pay(connection, 80_101, CASH, CITY, 50_000_000)?, "created")?;
-    let year_end = input::day("until", "2026-12-31")?;
+    expect_status(&pay(connection, 80_101, CASH, CITY_ACCOUNT, 50_000_000)?, "created")?;
+    let year_end = input::parse_date("until", "2026-12-31")?;
     let rule = SpendingRule {
-        payees: vec![STAFF],
+        payees: vec![STAFF_ACCOUNT],
         day_max: Some(Amount::new(20_000_000)),
         until: Some(year_end),
-        rest_to: Some(CITY),
+        rest_to: Some(CITY_ACCOUNT),
         ..SpendingRule::default()
     };
-    agree(connection, FUND.get(), AgreementAction::SetRule(Box::new(rule)))?;
-    expect_status(&pay(connection, 80_102, CITY, FUND, 50_000_000)?, "created")?;
-    expect_status(&pay(connection, 80_103, FUND, STAFF, 15_000_000)?, "created")?;
-    expect_status(&pay(connection, 80_104, FUND, SHOP, 100_000)?, "payee_not_allowed")?;
-    expect_status(&pay(connection, 80_105, FUND, STAFF, 15_000_000)?, "exceeds_day_max")?;
+    change_agreement(connection, FUND_ACCOUNT.get(), AgreementAction::SetRule(Box::new(rule)))?;
+    expect_status(&pay(connection, 80_102, CITY_ACCOUNT, FUND_ACCOUNT, 50_000_000)?, "created")?;
+    expect_status(&pay(connection, 80_103, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?, "created")?;
+    expect_status(&pay(connection, 80_104, FUND_ACCOUNT, SHOP, 100_000)?, "payee_not_allowed")?;
+    expect_status(&pay(connection, 80_105, FUND_ACCOUNT, STAFF_ACCOUNT, 15_000_000)?, "exceeds_day_max")?;
     close_days(connection, year_end)?;
     Ok(format!(
         "{}A city gives a firm 500,000.00, for wages only and at most 200,000.00 a day. Wages of \
@@ -92,32 +96,42 @@ fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
          more wages on the same day (`exceeds_day_max`). When the year is\nclosed, the remainder is \
          returned: the city has {} again.\n",
         heading("6. Earmarked funds"),
-        balance(connection, CITY)?
+        balance(connection, CITY_ACCOUNT)?
     ))
 }
 
 fn balance(connection: &dyn Connection, id: AccountId) -> Result<String, Failure> {
-    let account = account(connection, id.get())?;
+    let account = require_account(connection, id.get())?;
     let net_balance = account.credits_posted.saturating_sub(account.debits_posted);
     Ok(print::unsigned_money(CNY, net_balance.get()))
 }
 
-fn found(connection: &dyn Connection) -> Result<String, Failure> {
-    let due_on = input::day("due_on", "2027-03-31")?;
+fn run_receivable_scenario(connection: &dyn Connection) -> Result<String, Failure> {
+    let due_on = input::parse_date("due_on", "2027-03-31")?;
     let confirm = ReceivableAction::Confirm {
-        supplier: SEATS,
+        supplier: SEAT_SUPPLIER_ACCOUNT,
         amount: Amount::new(100_000_000),
         due_on,
         is_elsewhere: false,
         late: LateTerms::default(),
     };
-    agree(connection, BUYER.get(), on_receivable(RECEIVABLE, confirm))?;
+    change_agreement(connection, BUYER.get(), on_receivable(RECEIVABLE, confirm))?;
     let amount = Amount::new(40_000_000);
     let part = |id, from, to| Passing { id, from, to, amount, with_recourse: false, is_elsewhere: false };
-    agree(connection, 0, on_receivable(RECEIVABLE, ReceivableAction::Pass(part(82_002, SEATS, STEEL))))?;
-    let sell = ReceivableAction::Sell { passing: part(82_003, STEEL, CASH), price: Amount::new(39_640_000) };
-    agree(connection, 0, on_receivable(RECEIVABLE, sell))?;
-    let proceeds = balance(connection, STEEL)?;
+    change_agreement(
+        connection,
+        0,
+        on_receivable(
+            RECEIVABLE,
+            ReceivableAction::Pass(part(82_002, SEAT_SUPPLIER_ACCOUNT, STEELMAKER_ACCOUNT)),
+        ),
+    )?;
+    let sell = ReceivableAction::Sell {
+        passing: part(82_003, STEELMAKER_ACCOUNT, CASH),
+        price: Amount::new(39_640_000),
+    };
+    change_agreement(connection, 0, on_receivable(RECEIVABLE, sell))?;
+    let proceeds = balance(connection, STEELMAKER_ACCOUNT)?;
     expect_status(&pay(connection, 82_004, CASH, BUYER, 100_000_000)?, "created")?;
     close_days(connection, due_on)?;
     let found = connection.run_report(report_query::Receivables(vec![RECEIVABLE]))?.pop().flatten();
@@ -128,16 +142,20 @@ fn found(connection: &dyn Connection) -> Result<String, Failure> {
          it to the bank at a discount, and has {proceeds} at once. On\nthe due date the carmaker \
          pays the current holders: the bank 400,000.00, the seat supplier {}.\n",
         heading("7. A receivable is assigned and sold"),
-        balance(connection, SEATS)?
+        balance(connection, SEAT_SUPPLIER_ACCOUNT)?
     ))
 }
 
-fn decision(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
+fn run_credit_decision_scenario(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
     let write_error = |error| Failure::unreachable(format!("{}: {error}", dir.display()));
-    for (name, text) in POLICY {
+    for (name, text) in CREDIT_POLICY_FILES {
         std::fs::write(dir.join(name), text).map_err(write_error)?;
     }
-    let output = decide::decide_one(&dir.join(POLICY[0].0), books.as_ref(), &CASE.replace('\n', ""))?;
+    let output = decide::decide_one(
+        &dir.join(CREDIT_POLICY_FILES[0].0),
+        books.as_ref(),
+        &CREDIT_APPLICATION_JSON.replace('\n', ""),
+    )?;
     Ok(format!(
         "{}A customer applies for 50,000.00. A scorecard decides, and the ledger's signed history \
          stores the hashes of model, features\nand result, so that an auditor can reproduce it bit \

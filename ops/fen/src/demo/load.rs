@@ -13,9 +13,9 @@ use fen_ledger::{Body, Ledger};
 use std::collections::VecDeque;
 use std::time::Instant;
 
-const ACCOUNTS: u128 = 100_000;
+const ACCOUNT_COUNT: u128 = 100_000;
 /// Number of batches. Smaller in an unoptimised build, so that the tour does not take minutes.
-const BATCHES: u128 = if cfg!(debug_assertions) { 10 } else { 120 };
+const BATCH_COUNT: u128 = if cfg!(debug_assertions) { 10 } else { 120 };
 /// Maximum number of batches in flight, so that both the disk and the book stay busy.
 const IN_FLIGHT_MAX: usize = 8;
 const FIRST_ID: u128 = 1 << 64;
@@ -29,13 +29,13 @@ pub(super) struct LoadReport {
 
 /// Opens the accounts and posts payments between them.
 pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
-    let ids: Vec<u128> = (0..ACCOUNTS).collect();
+    let ids: Vec<u128> = (0..ACCOUNT_COUNT).collect();
     for ids in ids.chunks(EVENTS_MAX) {
         let accounts: Vec<_> =
             ids.iter().map(|index| account(customer(*index), AccountFlags::NONE)).collect();
         ledger.create_accounts(&accounts).map_err(|error| ledger_stopped(&error))?;
     }
-    let batches: Vec<Body> = (0..BATCHES).map(batch).collect();
+    let batches: Vec<Body> = (0..BATCH_COUNT).map(batch).collect();
     let started = Instant::now();
     let mut in_flight = VecDeque::new();
     let mut transfers = 0_u64;
@@ -68,8 +68,8 @@ fn batch(number: u128) -> Body {
     let events = EVENTS_MAX as u128;
     let first = number * events;
     let payments = (first..first + events).map(|index| {
-        let from = index.wrapping_mul(2_654_435_761) % ACCOUNTS;
-        let to = (from + 1 + index % (ACCOUNTS - 1)) % ACCOUNTS;
+        let from = index.wrapping_mul(2_654_435_761) % ACCOUNT_COUNT;
+        let to = (from + 1 + index % (ACCOUNT_COUNT - 1)) % ACCOUNT_COUNT;
         payment(FIRST_ID + index, customer(from), customer(to), 1 + index % 10_000)
     });
     Body::Transfers(payments.collect())
@@ -97,7 +97,7 @@ impl LoadReport {
              measurements.{build}\n",
             heading("10. Throughput"),
             count(self.transfers),
-            count(ACCOUNTS),
+            count(ACCOUNT_COUNT),
             self.seconds,
             count(rate),
         )

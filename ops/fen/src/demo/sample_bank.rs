@@ -21,16 +21,16 @@ use fen_customers::{ContactNote, CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::WorkListQuery;
 use fen_json::loans::business_date;
 use fen_json::product_values::read_product;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
-use fen_workflows::order::{CommandOutcome, OrderError, loan_event};
+use fen_workflows::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_workflows::{collections, customer, files, input, voucher};
 use serde_json::{Value, json};
 use std::ops::Range;
 use std::path::Path;
 
 /// The settings files of each node's console.
-const SETTINGS: [(&str, &str); 2] = [
+const CONSOLE_SETTINGS_FILES: [(&str, &str); 2] = [
     ("console.toml", include_str!("sample_bank/console.toml")),
     ("chart.toml", include_str!("../../../examples/gl/small-bank.toml")),
 ];
@@ -40,8 +40,8 @@ const CNY: u32 = 156;
 /// The bank's own accounts, each with its code in the chart of accounts.
 const CASH: (AccountId, u16) = (bank_account(1), 1001);
 const CAPITAL: (AccountId, u16) = (bank_account(2), 3001);
-const SALARIES: (AccountId, u16) = (bank_account(3), 5201);
-const PREMISES: (AccountId, u16) = (bank_account(4), 5301);
+const SALARIES_ACCOUNT: (AccountId, u16) = (bank_account(3), 5201);
+const PREMISES_ACCOUNT: (AccountId, u16) = (bank_account(4), 5301);
 
 /// The code of savings accounts in the chart of accounts.
 const SAVINGS_CODE: u16 = 2011;
@@ -57,7 +57,7 @@ const VENDORS_WEEK: u32 = 30;
 const TAKINGS_PRODUCT: &str = "4";
 
 /// The account of the card processor that pays the vendors.
-const PROCESSOR: AccountId = AccountId::new(900 << 64 | 1);
+const CARD_PROCESSOR_ACCOUNT: AccountId = AccountId::new(900 << 64 | 1);
 
 /// Loans are written off at the first month-end on which they are this many days past due.
 const WRITE_OFF_DAYS: u32 = 210;
@@ -79,7 +79,7 @@ pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
     for node in 0..cluster.size() {
         let files = cluster.data_directory(node).join("batches");
         std::fs::create_dir_all(&files).map_err(|error| failure(&error))?;
-        for (name, text) in SETTINGS {
+        for (name, text) in CONSOLE_SETTINGS_FILES {
             std::fs::write(files.join(name), text).map_err(|error| failure(&error))?;
         }
     }
@@ -87,7 +87,7 @@ pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
         cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
         let client = cluster.client().map_err(|error| failure(&error))?;
         let network = Network::on(tokio::runtime::Handle::current(), client);
-        let today = files::now(&Rules::default()).0;
+        let today = files::now(&PaymentFileRules::default()).0;
         let filling = tokio::task::spawn_blocking(move || simulate_year(&network, &network, today));
         filling.await.map_err(|error| failure(&error))?
     })?;
@@ -95,7 +95,7 @@ pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
 }
 
 /// The state of the simulation.
-struct Bank<'a> {
+struct BankSimulation<'a> {
     books: &'a dyn Connection,
     customers: &'a dyn CustomerFile,
     /// The business date.
@@ -109,7 +109,8 @@ struct Bank<'a> {
 fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Day) -> Result<(), Failure> {
     let (year, month, _) = today.ymd();
     let first = Day::from_ymd(year - 1, month, 1).unwrap_or(today);
-    let mut bank = Bank { books, customers, day: first, week: 0, borrowers: Vec::new(), last_id: 1 << 100 };
+    let mut bank =
+        BankSimulation { books, customers, day: first, week: 0, borrowers: Vec::new(), last_id: 1 << 100 };
     bank.advance_to(first)?;
     bank.open()?;
     while bank.day < today {
@@ -125,12 +126,12 @@ fn simulate_year(books: &dyn Connection, customers: &dyn CustomerFile, today: Da
             bank.end_month()?;
         }
         if (14..21).contains(&bank.day.days_until(today)) {
-            bank.collect(0)?;
+            bank.contact_overdue_borrowers(0)?;
         }
         bank.advance_to(next)?;
         bank.week += 1;
     }
-    bank.collect(1)
+    bank.contact_overdue_borrowers(1)
 }
 
 /// Returns the provision rates of all products.
@@ -138,12 +139,12 @@ fn provision_rates() -> Value {
     json!({"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"})
 }
 
-fn expect_outcome(outcome: Result<CommandOutcome, OrderError>) -> Result<(), Failure> {
+fn expect_outcome(outcome: Result<CommandOutcome, CommandError>) -> Result<(), Failure> {
     let outcome = outcome.map_err(|error| Failure::rejected(format!("sample bank: {error}")))?;
     expect_done([outcome.status.as_str()])
 }
 
-impl Bank<'_> {
+impl BankSimulation<'_> {
     fn new_id(&mut self) -> u128 {
         self.last_id += 1;
         self.last_id
@@ -173,7 +174,7 @@ impl Bank<'_> {
         expect_done(self.books.create_accounts(accounts)?.iter().map(|outcome| outcome.status.name()))
     }
 
-    fn admit(&self, customers: &[Customer], code: u16) -> Result<(), Failure> {
+    fn onboard_customers(&self, customers: &[Customer], code: u16) -> Result<(), Failure> {
         let open = |customer: &Customer| Account {
             code: Code::new(code),
             ..account(customer.account(), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
@@ -211,16 +212,21 @@ impl Bank<'_> {
             expect_done([self.books.put_product(read_product(&terms)?)?.status.name()])?;
         }
         let own = |(id, code)| Account { code: Code::new(code), ..account(id, AccountFlags::NONE) };
-        self.open_accounts(&[CASH, CAPITAL, SALARIES, PREMISES].map(own))?;
+        self.open_accounts(&[CASH, CAPITAL, SALARIES_ACCOUNT, PREMISES_ACCOUNT].map(own))?;
         self.post_voucher("Share capital paid in", &[(CASH.0, 4_500_000)], CAPITAL.0)?;
         let savers: Vec<Customer> = SAVERS.map(Customer).collect();
-        self.admit(&savers, SAVINGS_CODE)?;
+        self.onboard_customers(&savers, SAVINGS_CODE)?;
         self.execute("put_deposit_product", &[json!({"id": "201", "ledger": CNY, "annual_rate": "1.8"})])?;
         let deposit =
             |saver: &Customer| json!({"account_id": saver.account().get().to_string(), "product_id": "201"});
         self.execute("open_deposit", &savers.iter().map(deposit).collect::<Vec<_>>())?;
         let pay_in = |saver: &Customer| {
-            payment(self.new_id(), CASH.0, saver.account(), u128::from(10 + saver.draw(8, 140)) * 100_000)
+            payment(
+                self.new_id(),
+                CASH.0,
+                saver.account(),
+                u128::from(10 + saver.pseudorandom_below(8, 140)) * 100_000,
+            )
         };
         let payments: Vec<Transfer> = savers.iter().map(pay_in).collect();
         self.pay(&payments)
@@ -229,17 +235,17 @@ impl Bank<'_> {
     /// Disburses the week's new loans, whose number grows during the year. The borrowers withdraw the money.
     fn lend(&mut self) -> Result<(), Failure> {
         let first = self.borrowers.last().map_or(0, |(customer, _)| customer.0 + 1);
-        let count = 2 + self.week / 20 + Customer(self.week).draw(9, 3);
+        let count = 2 + self.week / 20 + Customer(self.week).pseudorandom_below(9, 3);
         let new: Vec<Customer> = (first..SAVERS.start.min(first + count)).map(Customer).collect();
         if new.is_empty() {
             return Ok(());
         }
-        self.admit(&new, 1)?;
+        self.onboard_customers(&new, 1)?;
         let (mut disbursements, mut withdrawals, mut assignments) = (Vec::new(), Vec::new(), Vec::new());
         for customer in new {
             let (account, principal, (officer, branch)) =
                 (customer.account(), customer.principal(), customer.officer());
-            let act = input::disbursement(customer.product().id, account.get(), principal, None, None);
+            let act = input::disbursement_action(customer.product().id, account.get(), principal, None, None);
             let effective_on = business_date(self.day);
             disbursements.push(LoanOrder { id: self.new_id(), loan_id: customer.loan(), effective_on, act });
             withdrawals.push(payment(self.new_id(), account, CASH.0, principal));
@@ -279,10 +285,10 @@ impl Bank<'_> {
         let product = json!({"id": TAKINGS_PRODUCT, "ledger": CNY, "provisioning": provision_rates()});
         expect_done([self.books.put_product(read_product(&product)?)?.status.name()])?;
         let vendors: Vec<Customer> = VENDORS.map(Customer).collect();
-        self.admit(&vendors, 1)?;
-        self.open_accounts(&[account(PROCESSOR, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)])?;
+        self.onboard_customers(&vendors, 1)?;
+        self.open_accounts(&[account(CARD_PROCESSOR_ACCOUNT, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)])?;
         let name = CustomerDetails::default().with(DetailField::Name, "Harbour Card Services");
-        self.customers.change(vec![(customer::of(PROCESSOR.get()), name)])?;
+        self.customers.change(vec![(customer::customer_number(CARD_PROCESSOR_ACCOUNT.get()), name)])?;
         let final_on = self.day.plus_months(18).unwrap_or(self.day).to_string();
         let send = |operation: &str, event: &dyn Fn(Customer, String, String) -> Value| {
             let event = |vendor: &Customer| {
@@ -326,9 +332,9 @@ impl Bank<'_> {
     fn receive_sales(&mut self) -> Result<(), Failure> {
         let mut payments = Vec::new();
         for vendor in VENDORS.map(Customer) {
-            let sales = u128::from(200_000 + vendor.draw(100 + self.week, 700_000));
-            payments.push(payment(self.new_id(), CASH.0, PROCESSOR, sales));
-            payments.push(payment(self.new_id(), PROCESSOR, vendor.account(), sales));
+            let sales = u128::from(200_000 + vendor.pseudorandom_below(100 + self.week, 700_000));
+            payments.push(payment(self.new_id(), CASH.0, CARD_PROCESSOR_ACCOUNT, sales));
+            payments.push(payment(self.new_id(), CARD_PROCESSOR_ACCOUNT, vendor.account(), sales));
             payments.push(payment(self.new_id(), vendor.account(), CASH.0, sales / 125 * 100));
         }
         self.pay(&payments)
@@ -337,11 +343,11 @@ impl Bank<'_> {
     /// Pays the month's running costs and writes off hopeless loans.
     fn end_month(&mut self) -> Result<(), Failure> {
         let (year, month, _) = self.day.ymd();
-        let costs = [(SALARIES.0, 9_000 + 150 * u128::from(self.week)), (PREMISES.0, 3_200)];
+        let costs = [(SALARIES_ACCOUNT.0, 9_000 + 150 * u128::from(self.week)), (PREMISES_ACCOUNT.0, 3_200)];
         self.post_voucher(&format!("Salaries and rent for {year}-{month:02}"), &costs, CASH.0)?;
         let query = WorkListQuery { days_min: WRITE_OFF_DAYS, ..WorkListQuery::default() };
-        for case in collections::work_list(self.books, query)?.loans {
-            expect_outcome(loan_event(
+        for case in collections::overdue_loans(self.books, query)?.loans {
+            expect_outcome(submit_loan_event(
                 self.books,
                 self.new_id(),
                 case.loan_id.0,
@@ -354,9 +360,9 @@ impl Bank<'_> {
 
     /// Contacts every other overdue borrower, starting with the `first` on the work list. Some promise to pay,
     /// and the others get a reminder.
-    fn collect(&mut self, first: usize) -> Result<(), Failure> {
+    fn contact_overdue_borrowers(&mut self, first: usize) -> Result<(), Failure> {
         let query = WorkListQuery { days_min: 1, ..WorkListQuery::default() };
-        let cases = collections::work_list(self.books, query)?.loans;
+        let cases = collections::overdue_loans(self.books, query)?.loans;
         let mut notes = Vec::new();
         for (index, case) in cases.iter().skip(first).step_by(2).enumerate() {
             let (id, kind) = (self.new_id(), index % CONTACT_NOTES.len());
@@ -364,11 +370,11 @@ impl Bank<'_> {
             let note = ContactNote { id, on: self.day.to_string(), loan_id: case.loan_id.0, author, text };
             notes.push((collections::customer_of(case), CustomerDetails::default().with_contact_note(&note)));
             if kind == CONTACT_NOTES.len() - 1 {
-                let reminded = collections::remind(self.books, std::slice::from_ref(case));
+                let reminded = collections::record_reminders(self.books, std::slice::from_ref(case));
                 expect_outcome(reminded.map(|mut outcomes| outcomes.remove(0)))?;
             } else {
                 let due_on = self.day.plus_days(10).unwrap_or(self.day);
-                expect_outcome(collections::promise(
+                expect_outcome(collections::record_payment_promise(
                     self.books,
                     case,
                     id,

@@ -2,7 +2,7 @@
 
 use fen_book::operations::{OperationArea, OperationSpec, RoutingKey, WriteOperation};
 
-/// The placeholders in [`TEMPLATE`], each with the area whose operations replace it.
+/// The placeholders in [`HELP_TEMPLATE`], each with the area whose operations replace it.
 const SECTIONS: [(&str, OperationArea); 8] = [
     ("<loans>", OperationArea::Loans),
     ("<microfinance>", OperationArea::Microfinance),
@@ -19,7 +19,7 @@ const LINE_WIDTH_MAX: usize = 150;
 
 /// Returns the text that follows the options.
 pub(super) fn text() -> String {
-    SECTIONS.into_iter().fold(TEMPLATE.to_owned(), |text, (placeholder, area)| {
+    SECTIONS.into_iter().fold(HELP_TEMPLATE.to_owned(), |text, (placeholder, area)| {
         let specs = WriteOperation::ALL.iter().map(|operation| operation.spec());
         let lines: Vec<String> = specs.filter(|spec| spec.area == area).map(line).collect();
         text.replace(placeholder, &lines.join("\n"))
@@ -41,7 +41,7 @@ fn line(spec: &OperationSpec) -> String {
     }
 }
 
-const TEMPLATE: &str = r#"Example:
+const HELP_TEMPLATE: &str = r#"Example:
   fen exec <<'END'
   {"op": "create_accounts", "events": [{"id": 1, "ledger": 156, "code": 1}, {"id": 2, "ledger": 156, "code": 1}]}
   {"op": "create_transfers", "events": [{"id": 9, "debit_account_id": 1, "credit_account_id": 2, "amount": "100", "ledger": 156, "code": 1}]}

@@ -2,7 +2,7 @@
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{self, print_outcome, require_success};
 use crate::print;
 use clap::Args;
@@ -10,7 +10,7 @@ use fen_accounting::days::ensure_closed;
 use fen_accounting::late;
 use fen_book::{AccountId, TransferId};
 use fen_terms::Day;
-use fen_workflows::order::pay;
+use fen_workflows::order::post_transfers;
 
 /// Book a late entry that counts on a closed day, such as an audit adjustment.
 #[derive(Args, Debug)]
@@ -22,44 +22,44 @@ use fen_workflows::order::pay;
 The entry is booked on the business date, and statements of the period that has DATE include it. The period must be open to value dates: if roles
 are enforced, a second person approves `fen gl reopen`. If the year was closed, close it again: what is new goes to retained earnings.
 Exit codes: 0 booked, 1 rejected.")]
-pub(super) struct Adjust {
+pub(super) struct AdjustArguments {
     /// The closed day on which the entry counts.
-    #[arg(value_name = "DATE", value_parser = day)]
+    #[arg(value_name = "DATE", value_parser = parse_day)]
     date: Day,
     /// The account that is debited.
-    #[arg(value_name = "DEBIT", value_parser = id)]
+    #[arg(value_name = "DEBIT", value_parser = parse_id_or_iban)]
     debit: u128,
     /// The account that is credited.
-    #[arg(value_name = "CREDIT", value_parser = id)]
+    #[arg(value_name = "CREDIT", value_parser = parse_id_or_iban)]
     credit: u128,
     /// The amount, such as 250.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// An id for this entry, which makes it safe to repeat [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     charted: ChartArguments,
 }
 
 /// Runs the command.
-pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
-    let Adjust { date, debit, credit, .. } = arguments;
+pub(super) fn adjust(arguments: &AdjustArguments, json: bool) -> Result<Exit, Failure> {
+    let AdjustArguments { date, debit, credit, .. } = arguments;
     let books = arguments.charted.books.open()?;
     ensure_closed(books.as_ref(), *date)?;
-    let ledger = order::account(books.as_ref(), *debit)?.ledger.get();
-    let amount = order::amount(&arguments.amount, ledger)?;
+    let ledger = order::require_account(books.as_ref(), *debit)?.ledger.get();
+    let amount = order::parse_amount(&arguments.amount, ledger)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
     let accounts = (AccountId::new(*debit), AccountId::new(*credit));
     let entry = late::entry(TransferId::new(id), accounts, (amount, ledger), *date);
-    let outcome = require_success(pay(books.as_ref(), &[entry])?)?;
+    let outcome = require_success(post_transfers(books.as_ref(), &[entry])?)?;
     let message = translate!(
         "cli-gl-debited-and-credited",
-        debit = print::id(*debit),
-        credit = print::id(*credit),
-        amount = order::money(ledger, amount),
+        debit = print::format_id(*debit),
+        credit = print::format_id(*credit),
+        amount = order::format_money(ledger, amount),
         date,
-        id = print::id(id)
+        id = print::format_id(id)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }

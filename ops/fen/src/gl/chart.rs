@@ -102,12 +102,13 @@ fn declared_accounts(chart: &Chart) -> impl Iterator<Item = &ChartAccount> {
 }
 
 /// Formats the codes and roles that map to an account.
-fn sources(account: &ChartAccount) -> String {
+fn format_mapped_codes_and_roles(account: &ChartAccount) -> String {
     let codes = account.codes.iter().map(ToString::to_string);
     let roles = account.roles.iter().map(|role| i18n::display_name(role.name()));
     let mut all = codes.chain(roles).collect::<Vec<_>>().join(", ");
     if !account.products.is_empty() {
-        let products: Vec<String> = account.products.iter().map(|product| print::id(*product)).collect();
+        let products: Vec<String> =
+            account.products.iter().map(|product| print::format_id(*product)).collect();
         all += &translate!("cli-gl-of-products", count = products.len(), products = products.join(", "));
     }
     all
@@ -128,7 +129,7 @@ fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> 
             name.clone(),
             i18n::translate_name(kind.name()).to_owned(),
             branch.clone(),
-            sources(account),
+            format_mapped_codes_and_roles(account),
         ]
     });
     let mut out = translate_line!(

@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     print_stdout(&if json {
         to_json(&chart, &closing, posted_counts, &omissions)
     } else {
-        let notes = notes(&omissions, year, &arguments.charted.arguments());
+        let notes = format_missed_steps(&omissions, year, &arguments.charted.arguments());
         to_text(&chart, &closing, posted_counts) + &notes
     })?;
     Ok(Exit::Done)
@@ -92,7 +92,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
             result => result?,
         };
     }
-    let notes = notes(&omissions, period, &chart_arguments.arguments());
+    let notes = format_missed_steps(&omissions, period, &chart_arguments.arguments());
     let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     if *preview && json {
         let plan = json!({"from": first.to_string(), "to": last.to_string(), "forgotten": forgotten, "preview": true});
@@ -112,7 +112,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
 }
 
 /// Formats the steps that appear to have been missed, with their remedies.
-fn notes(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> String {
+fn format_missed_steps(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> String {
     if omissions.is_empty() {
         return String::new();
     }

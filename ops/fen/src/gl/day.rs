@@ -24,7 +24,7 @@ balances before and after the day, and is the same each time it is written.
 Exit codes: 0 written, 1 the day is not closed, something is missing in the chart, or the check failed.")]
 pub(super) struct Arguments {
     /// The business date; it must be closed.
-    #[arg(value_name = "DATE", value_parser = ids::day)]
+    #[arg(value_name = "DATE", value_parser = ids::parse_day)]
     date: Day,
     #[command(flatten)]
     charted: ChartArguments,

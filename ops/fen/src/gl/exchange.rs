@@ -2,7 +2,7 @@
 
 use super::{ChartArguments, money};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::order;
 use crate::print::{self, Column};
 use clap::Args;
@@ -23,7 +23,7 @@ use std::path::PathBuf;
 
 A position is the bank's assets minus its liabilities in a currency. This year's income and expense in that currency are shown separately
 and added to the position when the year is closed. `fen gl revalue --preview` shows the value of both.")]
-pub(super) struct Positions {
+pub(super) struct PositionsArguments {
     #[command(flatten)]
     charted: ChartArguments,
 }
@@ -39,14 +39,14 @@ A line of the rates file looks like USD,7.1054. The optional column `per` gives 
 from which it applies: the latest rate up to the business date is used. Entries are booked on the business date, so revalue before day-end.
 Foreign currency income is converted at the rate of its day; any later change in value is a gain or a loss. Safe to repeat.
 Exit codes: 0 done, 1 a rate is missing.")]
-pub(super) struct Revalue {
+pub(super) struct RevalueArguments {
     #[command(flatten)]
     charted: ChartArguments,
     /// Exchange rates: a CSV with the columns currency and rate.
     #[arg(long, value_name = "FILE")]
     rates: PathBuf,
     /// Revalue as of the end of this closed day, by late entries: see `fen gl adjust` [default: the business date].
-    #[arg(long, value_name = "DATE", value_parser = crate::ids::day)]
+    #[arg(long, value_name = "DATE", value_parser = crate::ids::parse_day)]
     on: Option<Day>,
     /// Show what would be posted, and post nothing.
     #[arg(long)]
@@ -62,12 +62,12 @@ pub(super) struct Revalue {
 Like `fen pay`, it debits FROM and credits TO. So to buy dollars with the bank's own cash, FROM is its dollar account, and the amount is in dollars.
 The margin is shown and booked to a separate account. All entries are booked atomically. With --id the command is safe to repeat.
 Exit codes: 0 done, 1 rejected.")]
-pub(super) struct Exchange {
+pub(super) struct CurrencyExchangeArguments {
     /// The account that pays.
-    #[arg(value_name = "FROM", value_parser = id)]
+    #[arg(value_name = "FROM", value_parser = parse_id_or_iban)]
     from: u128,
     /// The account that is paid, in the other currency.
-    #[arg(value_name = "TO", value_parser = id)]
+    #[arg(value_name = "TO", value_parser = parse_id_or_iban)]
     to: u128,
     /// The amount in the paying account's currency, such as 250.00.
     #[arg(value_name = "AMOUNT")]
@@ -78,10 +78,10 @@ pub(super) struct Exchange {
     #[arg(long, value_name = "FILE")]
     rates: PathBuf,
     /// The bank's margin, in per cent.
-    #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = percent)]
+    #[arg(long, value_name = "PERCENT", default_value = "0", value_parser = parse_percent_ppm)]
     margin: u128,
     /// An id for this exchange, which makes it safe to repeat [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     /// Show the amount received, and post nothing.
     #[arg(long)]
@@ -89,20 +89,20 @@ pub(super) struct Exchange {
 }
 
 /// Parses a percentage into parts per million.
-fn percent(text: &str) -> Result<u128, String> {
+fn parse_percent_ppm(text: &str) -> Result<u128, String> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS);
     parts.ok_or_else(|| translate!("cli-gl-invalid-margin-use-percentage-like-0-5", text))
 }
 
 /// Formats the net balance, with a minus sign if it is not on the normal side.
-fn balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
+fn format_net_balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
     let (side, amount) = sum.net();
     let sign = if side == normal_side || sum.is_balanced() { "" } else { "-" };
     format!("{sign}{}", money(ledger, amount))
 }
 
 /// Runs `fen gl positions`.
-pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failure> {
+pub(super) fn positions(arguments: &PositionsArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let base_currency = chart.currency;
     let connection = arguments.charted.books.open()?;
@@ -140,10 +140,10 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
         let ledger = position.ledger;
         let mut row = vec![
             print::currency(ledger),
-            balance(ledger, &position.position, PostingSide::Credit),
-            balance(base_currency.number(), &position.equivalent, PostingSide::Debit),
+            format_net_balance(ledger, &position.position, PostingSide::Credit),
+            format_net_balance(base_currency.number(), &position.equivalent, PostingSide::Debit),
         ];
-        row.extend(has_results.then(|| balance(ledger, result, PostingSide::Credit)));
+        row.extend(has_results.then(|| format_net_balance(ledger, result, PostingSide::Credit)));
         row
     };
     print_stdout(&translate!(
@@ -155,7 +155,7 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
 }
 
 /// Runs `fen gl revalue`.
-pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> {
+pub(super) fn revalue(arguments: &RevalueArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let rates = super::read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
@@ -205,8 +205,8 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
         };
         vec![
             print::currency(*ledger),
-            balance(*ledger, position, PostingSide::Credit),
-            balance(base_currency, equivalent, PostingSide::Debit),
+            format_net_balance(*ledger, position, PostingSide::Credit),
+            format_net_balance(base_currency, equivalent, PostingSide::Debit),
             signed(line.market_value, PostingSide::Debit),
             signed(line.result, PostingSide::Credit),
         ]
@@ -222,14 +222,15 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
 }
 
 /// Runs `fen gl exchange`.
-pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure> {
+pub(super) fn exchange(arguments: &CurrencyExchangeArguments, json: bool) -> Result<Exit, Failure> {
     let chart = arguments.charted.read()?;
     let rates = super::read_rates(&chart, &arguments.rates)?;
     let connection = arguments.charted.books.open()?;
-    let [payer, payee] = [arguments.from, arguments.to].map(|id| order::account(connection.as_ref(), id));
+    let [payer, payee] =
+        [arguments.from, arguments.to].map(|id| order::require_account(connection.as_ref(), id));
     let (payer, payee) = (payer?, payee?);
     let (from, to, base_currency) = (payer.ledger.get(), payee.ledger.get(), chart.currency.number());
-    let amount = order::amount(&arguments.amount, from)?;
+    let amount = order::parse_amount(&arguments.amount, from)?;
     let id = arguments.id.unwrap_or_else(order::new_id);
     let order = ExchangeOrder { id: TransferId::new(id), payer, payee, amount, margin_ppm: arguments.margin };
     let plan = order.plan(&rates, rate_date(connection.as_ref())?)?;
@@ -241,12 +242,13 @@ pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure
         print_stdout(&(response.to_string() + "\n"))?;
         return Ok(Exit::Done);
     }
-    let (paid, received) = (order::money(from, amount), order::money(to, plan.received));
-    let margin = translate_line!("cli-gl-bank-margin", margin = order::money(base_currency, plan.margin));
+    let (paid, received) = (order::format_money(from, amount), order::format_money(to, plan.received));
+    let margin =
+        translate_line!("cli-gl-bank-margin", margin = order::format_money(base_currency, plan.margin));
     print_stdout(&match is_new {
         None => translate!("cli-gl-would-be-exchanged-for", paid, received, margin),
         Some(true) => {
-            let (payer, payee) = (print::id(arguments.from), print::id(arguments.to));
+            let (payer, payee) = (print::format_id(arguments.from), print::format_id(arguments.to));
             translate_line!(
                 "cli-gl-exchanged-of-for",
                 paid,
@@ -254,7 +256,7 @@ pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure
                 received,
                 payee,
                 margin,
-                id = print::id(id)
+                id = print::format_id(id)
             )
         }
         Some(false) => translate_line!("cli-common-this-was-already-done"),

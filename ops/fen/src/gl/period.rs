@@ -2,7 +2,7 @@
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
-use crate::order::{CommandOutcome, agree, print_outcome};
+use crate::order::{CommandOutcome, change_agreement, print_outcome};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_book::agreement::command::AgreementAction;
@@ -26,7 +26,7 @@ pub(super) enum ReportPeriod {
 }
 
 /// Returns the first and last day of a month such as `2026-11`.
-fn month(text: &str) -> Option<(Day, Day)> {
+fn parse_month(text: &str) -> Option<(Day, Day)> {
     let (year, month) = text.split_once('-')?;
     let first = Day::from_ymd(year.parse().ok()?, month.parse().ok()?, 1)?;
     Some((first, first.plus_months(1)?.plus_days(-1)?))
@@ -37,7 +37,7 @@ impl ReportPeriod {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let invalid = || translate!("cli-gl-invalid-period-use-2026-2026-11-2026", text);
         if let Some((from, to)) = text.split_once("..") {
-            let ((first, _), (_, last)) = month(from).zip(month(to)).ok_or_else(invalid)?;
+            let ((first, _), (_, last)) = parse_month(from).zip(parse_month(to)).ok_or_else(invalid)?;
             return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(invalid()) };
         }
         let Some((year, part)) = text.split_once('-') else {
@@ -51,7 +51,7 @@ impl ReportPeriod {
             let last = first.plus_months(3).and_then(|next| next.plus_days(-1)).ok_or_else(invalid)?;
             return Ok(Self::Months { first, last });
         }
-        let (first, last) = month(text).ok_or_else(invalid)?;
+        let (first, last) = parse_month(text).ok_or_else(invalid)?;
         Ok(Self::Months { first, last })
     }
 
@@ -69,7 +69,7 @@ impl ReportPeriod {
 
 /// Closes all value dates through the given day.
 pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<CommandOutcome, Failure> {
-    agree(connection, 0, AgreementAction::ClosePeriod { through })
+    change_agreement(connection, 0, AgreementAction::ClosePeriod { through })
 }
 
 /// Reopen a closed month, quarter or year, and all later ones, to backdated entries.
@@ -81,7 +81,7 @@ pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<Command
 
 If roles are enforced, a second person must approve this: `fen approve`. Entries do not change, and business days stay closed.
 Exit codes: 0 reopened, 1 the period was not closed.")]
-pub(super) struct Reopen {
+pub(super) struct ReopenPeriodArguments {
     /// The period, such as 2026-11, 2026-Q4 or 2026.
     #[arg(value_name = "PERIOD", value_parser = ReportPeriod::parse)]
     period: ReportPeriod,
@@ -90,13 +90,13 @@ pub(super) struct Reopen {
 }
 
 /// Runs `fen gl reopen`.
-pub(super) fn reopen(arguments: &Reopen, json: bool) -> Result<Exit, Failure> {
+pub(super) fn reopen(arguments: &ReopenPeriodArguments, json: bool) -> Result<Exit, Failure> {
     // Only a year depends on the chart, which specifies its first month.
     let needs_chart = matches!(arguments.period, ReportPeriod::Year(_)) && arguments.charted.chart.exists();
     let year_start_month = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
     let (first, _) = arguments.period.days(year_start_month)?;
     let connection = arguments.charted.books.open()?;
-    let outcome = agree(connection.as_ref(), 0, AgreementAction::ReopenPeriod { from: first })?;
+    let outcome = change_agreement(connection.as_ref(), 0, AgreementAction::ReopenPeriod { from: first })?;
     print_outcome(
         &outcome,
         &[],

@@ -2,7 +2,7 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use crate::order;
 use crate::print::{self, Column, count};
 use clap::Args;
@@ -25,7 +25,7 @@ Entries match by reference and amount, or else by amount within --days days. The
 Exit codes: 0 no open entries, 1 there are open entries or a statement is incomplete.")]
 pub(super) struct Arguments {
     /// Our nostro account: the one for the money that we have at the other bank.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The other bank's statements (camt.053 or MT940; CSV with --map).
     #[arg(value_name = "FILE", required = true)]
@@ -50,7 +50,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         add_unique(&mut statements, read(path, arguments.map.as_deref())?);
     }
     let connection = arguments.books.open()?;
-    let ledger = order::account(connection.as_ref(), arguments.account)?.ledger.get();
+    let ledger = order::require_account(connection.as_ref(), arguments.account)?.ledger.get();
     let statements = select_account(statements, arguments.statement_of.as_deref(), ledger)?;
     if let Some(currency) = statements
         .iter()
@@ -60,7 +60,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let message = translate!(
             "cli-gl-statement-is-in",
             currency,
-            account = print::id(arguments.account),
+            account = print::format_id(arguments.account),
             ledger = print::currency(ledger)
         );
         return Err(Failure::rejected(message).help(text!("cli-gl-specify-nostro-account-for-that-currency")));
@@ -190,9 +190,11 @@ fn format_text(
         vec![entry.booked_on.to_string(), money(entry.amount), entry.references.join(" "), entry.text.clone()]
     };
     let ours = |entry: &LedgerEntry| {
-        let transfer = translate!("cli-gl-transfer-transfer", transfer = print::id(entry.transfer.id.get()));
+        let transfer =
+            translate!("cli-gl-transfer-transfer", transfer = print::format_id(entry.transfer.id.get()));
         let own = Some(entry.transfer.user_data_128).filter(|reference| *reference != 0);
-        let reference = own.map_or_else(String::new, |reference| format!("{}, ", print::id(reference)));
+        let reference =
+            own.map_or_else(String::new, |reference| format!("{}, ", print::format_id(reference)));
         vec![entry.booked_on.to_string(), money(entry.amount), reference + &transfer]
     };
     let (first, last) = reconciled.days;

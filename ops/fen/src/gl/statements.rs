@@ -1,7 +1,7 @@
 //! `fen gl balance-sheet` and `fen gl income`: the financial statements, and the accounts that make up each
 //! amount.
 
-use super::{ChartArguments, money, signed};
+use super::{ChartArguments, money, normal_side_balance};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids;
 use crate::print::{self, Column};
@@ -18,7 +18,7 @@ use std::path::PathBuf;
 
 /// The options of both financial statements.
 #[derive(Args, Debug)]
-struct Shared {
+struct FinancialStatementOptions {
     #[command(flatten)]
     charted: ChartArguments,
     /// Convert everything to the bank's own currency at these rates: a CSV with the columns currency and rate.
@@ -46,12 +46,12 @@ struct Shared {
 Each currency balances separately. The result of a year that is not closed is shown under equity. Overdrawn customer accounts are assets: if
 the chart specifies no account for them (`overdrawn`), they get a separate line.
 Exit codes: 0 the balance sheet balances, 1 it does not, or the chart is incomplete.")]
-pub(super) struct BalanceSheet {
+pub(super) struct BalanceSheetArguments {
     /// The business date.
-    #[arg(value_name = "DATE", value_parser = ids::day)]
+    #[arg(value_name = "DATE", value_parser = ids::parse_day)]
     date: Day,
     #[command(flatten)]
-    shared: Shared,
+    shared: FinancialStatementOptions,
 }
 
 /// Print the income statement of a period.
@@ -63,24 +63,24 @@ pub(super) struct BalanceSheet {
 
 Both dates are inclusive. Year-end closing entries are excluded, so the statement is the same before and after the close.
 Exit codes: 0 printed, 1 something is missing in the chart.")]
-pub(super) struct Income {
+pub(super) struct IncomeStatementArguments {
     /// From this business date.
-    #[arg(value_name = "FROM", value_parser = ids::day)]
+    #[arg(value_name = "FROM", value_parser = ids::parse_day)]
     from: Day,
     /// Up to and including this business date.
-    #[arg(value_name = "TO", value_parser = ids::day)]
+    #[arg(value_name = "TO", value_parser = ids::parse_day)]
     to: Day,
     #[command(flatten)]
-    shared: Shared,
+    shared: FinancialStatementOptions,
 }
 
 /// Runs `fen gl balance-sheet`.
-pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit, Failure> {
-    let BalanceSheet { date, shared } = arguments;
+pub(super) fn balance_sheet(arguments: &BalanceSheetArguments, json: bool) -> Result<Exit, Failure> {
+    let BalanceSheetArguments { date, shared } = arguments;
     let chart = shared.charted.read()?;
     let connection = shared.charted.books.open()?;
     if let Some(number) = &shared.detail {
-        return detail(connection.as_ref(), &chart, shared, (number, None, *date), json);
+        return print_chart_account_detail(connection.as_ref(), &chart, shared, (number, None, *date), json);
     }
     let rates = shared.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let sheets_of = |day: Day| -> Result<Vec<BalanceSheetReport>, Failure> {
@@ -154,7 +154,7 @@ fn format_table(mut rows: Vec<Vec<String>>, headings: Option<&[String; 2]>) -> S
 }
 
 fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> String {
-    let (sign, amount) = signed(kind, sum);
+    let (sign, amount) = normal_side_balance(kind, sum);
     format!("{sign}{}", money(ledger, amount))
 }
 
@@ -233,7 +233,7 @@ fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<
 
 fn amount_json(chart: &Chart, index: usize, sum: &DebitsAndCredits) -> Value {
     let account = &chart.accounts[index];
-    let (sign, amount) = signed(account.kind, sum);
+    let (sign, amount) = normal_side_balance(account.kind, sum);
     json!({"account": account.number, "name": account.name, "kind": account.kind.name(), "branch": account.branch,
         "balance": format!("{sign}{amount}"), "debits": sum.debits.to_string(), "credits": sum.credits.to_string()})
 }
@@ -241,14 +241,14 @@ fn amount_json(chart: &Chart, index: usize, sum: &DebitsAndCredits) -> Value {
 fn sheet_json(chart: &Chart, sheet: &BalanceSheetReport) -> Value {
     let balances: Vec<Value> =
         sheet.totals.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
-    let (sign, result) = signed(AccountKind::Equity, &sheet.result);
+    let (sign, result) = normal_side_balance(AccountKind::Equity, &sheet.result);
     json!({"currency": print::currency(sheet.ledger), "ledger": sheet.ledger, "figures": balances,
         "result_not_closed": format!("{sign}{result}")})
 }
 
 /// Runs `fen gl income`.
-pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
-    let Income { from, to, shared } = arguments;
+pub(super) fn income(arguments: &IncomeStatementArguments, json: bool) -> Result<Exit, Failure> {
+    let IncomeStatementArguments { from, to, shared } = arguments;
     if from > to {
         return Err(Failure::usage(translate!("cli-gl-from-is-after-to", from, to))
             .help(text!("cli-gl-specify-first-day")));
@@ -256,7 +256,13 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     let chart = shared.charted.read()?;
     let connection = shared.charted.books.open()?;
     if let Some(number) = &shared.detail {
-        return detail(connection.as_ref(), &chart, shared, (number, Some(*from), *to), json);
+        return print_chart_account_detail(
+            connection.as_ref(),
+            &chart,
+            shared,
+            (number, Some(*from), *to),
+            json,
+        );
     }
     let rates = shared.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let balances_for = |days: (Day, Day)| -> Result<ChartTotals, Failure> {
@@ -308,7 +314,7 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Returns whether the result is a loss, and its amount.
-fn result(balances: &[(usize, DebitsAndCredits)]) -> (bool, Total) {
+fn net_profit_or_loss(balances: &[(usize, DebitsAndCredits)]) -> (bool, Total) {
     let mut net_total = DebitsAndCredits::default();
     for (_, sum) in balances {
         net_total.include(sum);
@@ -333,7 +339,7 @@ fn format_income(
         table.push(total(name, totals.iter().map(|sum| format_amount(ledger, kind, sum))));
         table.push(vec![String::new(); all.len() + 2]);
     }
-    let results: Vec<(bool, Total)> = all.iter().map(|balances| result(balances)).collect();
+    let results: Vec<(bool, Total)> = all.iter().map(|balances| net_profit_or_loss(balances)).collect();
     let is_loss_row = results[0].0;
     let name = if is_loss_row { text!("cli-gl-loss") } else { text!("cli-gl-profit-heading") };
     // A loss in a profit row, or vice versa, gets a minus sign.
@@ -347,16 +353,16 @@ fn format_income(
 
 fn income_json(chart: &Chart, ledger: u32, balances: &[(usize, DebitsAndCredits)]) -> Value {
     let lines: Vec<Value> = balances.iter().map(|(index, sum)| amount_json(chart, *index, sum)).collect();
-    let (is_loss, amount) = result(balances);
+    let (is_loss, amount) = net_profit_or_loss(balances);
     let sign = if is_loss { "-" } else { "" };
     json!({"currency": print::currency(ledger), "ledger": ledger, "figures": lines, "result": format!("{sign}{amount}")})
 }
 
 /// Prints the ledger accounts that make up an account of the chart.
-fn detail(
+fn print_chart_account_detail(
     connection: &dyn Connection,
     chart: &Chart,
-    shared: &Shared,
+    shared: &FinancialStatementOptions,
     (number, first, last): (&str, Option<Day>, Day),
     json: bool,
 ) -> Result<Exit, Failure> {
@@ -367,14 +373,14 @@ fn detail(
         let by_value = if source_account.has_late_entries { " --by value" } else { "" };
         format!(
             "fen statement {}{from} --to {last}{by_value}{location_arguments}",
-            print::id(source_account.account.id.get())
+            print::format_id(source_account.account.id.get())
         )
     };
     let index = chart.with_number(number).next().map(|(index, _)| index).unwrap_or_default();
     let kind = chart.accounts[index].kind;
     if json {
         let line = |source_account: &DrillDownAccount| {
-            let (sign, amount) = signed(kind, &source_account.sum);
+            let (sign, amount) = normal_side_balance(kind, &source_account.sum);
             json!({"account_id": source_account.account.id.get().to_string(), "ledger": source_account.account.ledger.get(),
                 "code": source_account.account.code.get(), "balance": format!("{sign}{amount}"), "transfers": command(source_account)})
         };

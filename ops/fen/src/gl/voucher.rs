@@ -3,7 +3,7 @@
 use crate::books::LedgerArguments;
 use crate::customer;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{self, print_outcome, require_success, to_json_line};
 use crate::print::{self, Column};
 use clap::Args;
@@ -23,18 +23,18 @@ use serde_json::{Value, json};
 All lines are posted on the business date, or none. `fen reverse` with the voucher's id reverses all of them. If roles are enforced, a second
 person approves both. On a cluster, the accounts of a voucher with more than two lines must be on one shard.
 Exit codes: 0 posted, 1 rejected.")]
-pub(super) struct Post {
+pub(super) struct PostVoucherArguments {
     /// An account to debit and the amount, such as 53=800.00; repeat it for each line.
-    #[arg(long, value_name = "ACCOUNT=AMOUNT", value_parser = line, required = true)]
+    #[arg(long, value_name = "ACCOUNT=AMOUNT", value_parser = parse_voucher_line, required = true)]
     debit: Vec<(u128, String)>,
     /// An account to credit and the amount; repeat it for each line.
-    #[arg(long, value_name = "ACCOUNT=AMOUNT", value_parser = line, required = true)]
+    #[arg(long, value_name = "ACCOUNT=AMOUNT", value_parser = parse_voucher_line, required = true)]
     credit: Vec<(u128, String)>,
     /// The reason for the entry, at most 140 characters.
     #[arg(long, value_name = "TEXT")]
     narrative: String,
     /// An id for this voucher, which makes it safe to repeat [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -44,39 +44,39 @@ pub(super) struct Post {
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen gl vouchers 2026-03-01 2026-03-31 --data ./books")]
-pub(super) struct List {
+pub(super) struct ListVouchersArguments {
     /// The first business date.
-    #[arg(value_name = "FROM", value_parser = day)]
+    #[arg(value_name = "FROM", value_parser = parse_day)]
     first: Day,
     /// The last business date.
-    #[arg(value_name = "TO", value_parser = day)]
+    #[arg(value_name = "TO", value_parser = parse_day)]
     last: Day,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
-fn line(text: &str) -> Result<(u128, String), String> {
+fn parse_voucher_line(text: &str) -> Result<(u128, String), String> {
     let (account, amount) =
         text.split_once('=').ok_or_else(|| translate!("cli-voucher-invalid-line", text))?;
-    Ok((id(account)?, amount.to_owned()))
+    Ok((parse_id_or_iban(account)?, amount.to_owned()))
 }
 
 /// Runs `fen gl post`.
-pub(super) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
+pub(super) fn post(arguments: &PostVoucherArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let (mut lines, mut currency) = (Vec::new(), None);
     for (side, entered) in [(PostingSide::Debit, &arguments.debit), (PostingSide::Credit, &arguments.credit)]
     {
         for (account, amount) in entered {
-            let ledger = order::account(books.as_ref(), *account)?.ledger.get();
+            let ledger = order::require_account(books.as_ref(), *account)?.ledger.get();
             if *currency.get_or_insert(ledger) != ledger {
-                let account = print::id(*account);
+                let account = print::format_id(*account);
                 return Err(Failure::rejected(translate!("cli-voucher-other-currency", account)));
             }
             lines.push(VoucherLine {
                 account: AccountId::new(*account),
                 side,
-                amount: order::amount(amount, ledger)?,
+                amount: order::parse_amount(amount, ledger)?,
             });
         }
     }
@@ -88,14 +88,14 @@ pub(super) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
             .fold(0_u128, |sum, line| sum.saturating_add(line.amount))
     };
     let (debits, credits) = (total(PostingSide::Debit), total(PostingSide::Credit));
-    let amount = order::money(ledger, debits);
+    let amount = order::format_money(ledger, debits);
     if debits != credits {
-        let credits = order::money(ledger, credits);
+        let credits = order::format_money(ledger, credits);
         return Err(Failure::rejected(translate!("cli-voucher-unbalanced", debits = amount, credits)));
     }
-    let message = translate!("cli-voucher-posted", id = print::id(id), lines = lines.len(), amount);
+    let message = translate!("cli-voucher-posted", id = print::format_id(id), lines = lines.len(), amount);
     let entry = Voucher { id, ledger, lines, narrative: arguments.narrative.clone() };
-    let file = customer::file_of(&arguments.books)?;
+    let file = customer::customer_file_of_ledger(&arguments.books)?;
     let outcome = require_success(voucher::post(books.as_ref(), Some(file.as_ref()), &entry)?)?;
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -103,7 +103,8 @@ pub(super) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
 fn to_text(posted: &PostedVoucher) -> String {
     let Voucher { id, ledger, lines, narrative } = &posted.voucher;
     let row = |line: &VoucherLine| {
-        let on = |side| if line.side == side { order::money(*ledger, line.amount) } else { String::new() };
+        let on =
+            |side| if line.side == side { order::format_money(*ledger, line.amount) } else { String::new() };
         vec![print::account_name(line.account), on(PostingSide::Debit), on(PostingSide::Credit)]
     };
     let columns = [
@@ -111,7 +112,7 @@ fn to_text(posted: &PostedVoucher) -> String {
         Column::Number(text!("cli-voucher-debit")),
         Column::Number(text!("cli-voucher-credit")),
     ];
-    let (id, date) = (print::id(*id), posted.booked_on);
+    let (id, date) = (print::format_id(*id), posted.booked_on);
     let heading = if posted.is_reversed {
         translate_line!("cli-voucher-heading-reversed", id, date, narrative)
     } else {
@@ -121,9 +122,9 @@ fn to_text(posted: &PostedVoucher) -> String {
 }
 
 /// Runs `fen gl vouchers`.
-pub(super) fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
+pub(super) fn list(arguments: &ListVouchersArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let file = customer::file_of(&arguments.books)?;
+    let file = customer::customer_file_of_ledger(&arguments.books)?;
     let vouchers = voucher::list(books.as_ref(), Some(file.as_ref()), arguments.first, arguments.last)?;
     print_stdout(&if json {
         to_json_line(

@@ -210,10 +210,10 @@ fn translate_reason(reason: &(dyn Error + 'static)) -> String {
 }
 
 /// A function that returns the translation of a help text, given its id and the English text.
-pub(super) type LookUp<'d> = &'d mut dyn FnMut(&str, &StyledStr) -> Option<&'static str>;
+pub(super) type HelpTranslator<'d> = &'d mut dyn FnMut(&str, &StyledStr) -> Option<&'static str>;
 
 /// Translates a command and all its subcommands. A command's id is its parent's id followed by its name.
-pub(super) fn translate_command(mut command: Command, parent: &str, look_up: LookUp<'_>) -> Command {
+pub(super) fn translate_command(mut command: Command, parent: &str, look_up: HelpTranslator<'_>) -> Command {
     let id = format!("{parent}-{}", command.get_name());
     let mut find =
         |attribute: &str, english: Option<&StyledStr>| look_up(&format!("{id}{attribute}"), english?);

@@ -2,7 +2,7 @@
 //! commands and statuses. `fen-messages` checks the others.
 
 use super::help::{STAFF_COMMANDS, translate_command, value_help};
-use crate::Fen;
+use crate::Cli;
 use clap::{Command, CommandFactory as _};
 use fen_book::loan::product_status::ProductStatus;
 use fen_deposits::DepositStatus;
@@ -173,7 +173,7 @@ fn help_texts(command: &Command) -> BTreeMap<String, String> {
 
 #[test]
 fn help_of_staff_commands_is_translated() {
-    let root = Fen::command();
+    let root = Cli::command();
     let all = help_texts(&root);
     let mut required = help_texts(&Command::new("fen").args(root.get_arguments().cloned()));
     let summaries = root.get_subcommands().map(|command| format!("help-fen-{}", command.get_name()));

@@ -5,15 +5,15 @@ use super::operations::{LoanAmount, LoanEventOptions, fetch_loan, ledger_of, sen
 use super::pricing::require_accepted;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::{day, id};
-use crate::order::{amount, to_json_line};
+use crate::ids::{parse_day, parse_id_or_iban};
+use crate::order::{parse_amount, to_json_line};
 use crate::print;
 use clap::{Args, ValueEnum};
 use fen_book::Amount;
-use fen_book::loan::event::{ChargeKind, DebtKind};
+use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{self, LoanAction};
 use fen_connection::{Connection, report_query};
-use fen_json::loan_queries::PreviewRequest;
+use fen_json::loan_queries::ReschedulePreviewRequest;
 use fen_json::loans::business_date;
 use fen_terms::Day;
 use fen_workflows::input;
@@ -25,11 +25,11 @@ use fen_workflows::input;
   fen loan prepay 5 5000.00 --from 1002 --data ./books
 
 Without --from the borrower's account pays. `fen loan repay 5 all` settles the loan. Exit codes: 0 repaid, 1 rejected.")]
-pub(crate) struct Prepay {
+pub(crate) struct PrepayLoanArguments {
     #[command(flatten)]
     sum: LoanAmount,
     /// The account that pays.
-    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -60,14 +60,14 @@ impl LoanChargeKind {
   fen loan charge 5 20.00 --kind penalty --due-on 2026-04-01 --data ./books
 
 `fen loan waive` forgives it. Exit codes: 0 charged, 1 rejected.")]
-pub(crate) struct Charge {
+pub(crate) struct ChargeLoanArguments {
     #[command(flatten)]
     sum: LoanAmount,
     /// For what.
     #[arg(long, value_enum, default_value = "fee")]
     kind: LoanChargeKind,
     /// The day on which it is due [default: the value date].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     due_on: Option<Day>,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -94,7 +94,7 @@ enum WaivedKind {
   fen loan waive 5 500.00 --kind principal --data ./books
 
 With access control, waiving interest or principal needs approval. Exit codes: 0 waived, 1 rejected.")]
-pub(crate) struct Waive {
+pub(crate) struct WaiveDebtArguments {
     #[command(flatten)]
     sum: LoanAmount,
     /// The part of the debt to waive.
@@ -111,11 +111,11 @@ pub(crate) struct Waive {
   fen loan settle 5 6000.00 --from 1002 --data ./books
 
 With access control, this needs approval. Exit codes: 0 settled, 1 rejected.")]
-pub(crate) struct Settle {
+pub(crate) struct SettleLoanArguments {
     #[command(flatten)]
     sum: LoanAmount,
     /// The account that pays.
-    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -134,15 +134,15 @@ pub(crate) struct Settle {
 A restructured loan is put on the watch list: docs/loans.md. Exit codes: 0 rescheduled, 1 rejected.")]
 #[command(group = clap::ArgGroup::new("what").required(true).multiple(true)
     .args(["due", "rate", "periods", "first_due_on", "spread_overdue"]))]
-pub(crate) struct Reschedule {
+pub(crate) struct RescheduleLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     /// The due date to move. All later due dates move with it.
-    #[arg(long, value_name = "DATE", value_parser = day, requires = "to")]
+    #[arg(long, value_name = "DATE", value_parser = parse_day, requires = "to")]
     due: Option<Day>,
     /// The new due date.
-    #[arg(long, value_name = "DATE", value_parser = day, requires = "due")]
+    #[arg(long, value_name = "DATE", value_parser = parse_day, requires = "due")]
     to: Option<Day>,
     /// The new rate in per cent, per year or per day, like the loan's current rate.
     #[arg(long, value_name = "PERCENT")]
@@ -151,7 +151,7 @@ pub(crate) struct Reschedule {
     #[arg(long, value_name = "N")]
     periods: Option<u16>,
     /// Restructure the entire debt, with the first instalment due on this day.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     first_due_on: Option<Day>,
     /// Spread the past-due amount over the remaining instalments.
     #[arg(long)]
@@ -170,12 +170,12 @@ pub(crate) struct Reschedule {
   fen loan sell 5 7001 --price 28000.00 --data ./books
 
 `fen gl balance-sheet` shows what buyers owe. Exit codes: 0 sold, 1 rejected.")]
-pub(crate) struct Sell {
+pub(crate) struct SellLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     /// The bank's number for the buyer.
-    #[arg(value_name = "BUYER", value_parser = id)]
+    #[arg(value_name = "BUYER", value_parser = parse_id_or_iban)]
     buyer: u128,
     /// The price. Its difference from the carrying amount is a gain or loss [default: the carrying amount].
     #[arg(long, value_name = "AMOUNT")]
@@ -185,17 +185,17 @@ pub(crate) struct Sell {
 }
 
 /// Runs `fen loan prepay`.
-pub(crate) fn prepay(arguments: &Prepay, json: bool) -> Result<Exit, Failure> {
-    let Prepay { sum, from, event } = arguments;
-    let action = |amount| LoanAction::Prepay { account_id: input::payer(*from), amount };
+pub(crate) fn prepay(arguments: &PrepayLoanArguments, json: bool) -> Result<Exit, Failure> {
+    let PrepayLoanArguments { sum, from, event } = arguments;
+    let action = |amount| LoanAction::Prepay { account_id: input::payer_account_id(*from), amount };
     sum.send(event, action, |sum, loan| translate!("cli-loan-repaid-of-loan-early", sum, loan), json)
 }
 
 /// Runs `fen loan charge`.
-pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
-    let Charge { sum, kind, due_on, event } = arguments;
+pub(crate) fn charge(arguments: &ChargeLoanArguments, json: bool) -> Result<Exit, Failure> {
+    let ChargeLoanArguments { sum, kind, due_on, event } = arguments;
     let kind = kind.to_kind();
-    let action = |amount| input::charge(kind, amount, *due_on, event.on);
+    let action = |amount| input::charge_action(kind, amount, *due_on, event.on);
     sum.send(
         event,
         action,
@@ -207,12 +207,12 @@ pub(crate) fn charge(arguments: &Charge, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Runs `fen loan waive`.
-pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn waive(arguments: &WaiveDebtArguments, json: bool) -> Result<Exit, Failure> {
     let kind = match arguments.kind {
         WaivedKind::Fee => ChargeKind::Fee,
         WaivedKind::Penalty => ChargeKind::Penalty,
-        WaivedKind::Interest => return waive_debt(arguments, DebtKind::Interest, json),
-        WaivedKind::Principal => return waive_debt(arguments, DebtKind::Principal, json),
+        WaivedKind::Interest => return waive_debt(arguments, WaivedDebtKind::Interest, json),
+        WaivedKind::Principal => return waive_debt(arguments, WaivedDebtKind::Principal, json),
     };
     let action = |amount| LoanAction::Waive { event_id: 0, forgive: Some((kind, amount)) };
     let message = |sum: &str, loan: &str| {
@@ -221,7 +221,7 @@ pub(crate) fn waive(arguments: &Waive, json: bool) -> Result<Exit, Failure> {
     arguments.sum.send(&arguments.event, action, message, json)
 }
 
-fn waive_debt(arguments: &Waive, kind: DebtKind, json: bool) -> Result<Exit, Failure> {
+fn waive_debt(arguments: &WaiveDebtArguments, kind: WaivedDebtKind, json: bool) -> Result<Exit, Failure> {
     let message = |sum: &str, loan: &str| {
         translate!("cli-loan-waived-debt", kind = i18n::translate_name(kind.name()), sum, loan)
     };
@@ -229,14 +229,18 @@ fn waive_debt(arguments: &Waive, kind: DebtKind, json: bool) -> Result<Exit, Fai
 }
 
 /// Runs `fen loan settle`.
-pub(crate) fn settle(arguments: &Settle, json: bool) -> Result<Exit, Failure> {
-    let Settle { sum, from, event } = arguments;
-    let action = |amount| LoanAction::Settle { account_id: input::payer(*from), amount };
+pub(crate) fn settle(arguments: &SettleLoanArguments, json: bool) -> Result<Exit, Failure> {
+    let SettleLoanArguments { sum, from, event } = arguments;
+    let action = |amount| LoanAction::Settle { account_id: input::payer_account_id(*from), amount };
     sum.send(event, action, |sum, loan| translate!("cli-loan-settled", sum, loan), json)
 }
 
 /// Prints a loan as a rescheduling would leave it.
-fn preview(connection: &dyn Connection, request: PreviewRequest, json: bool) -> Result<Exit, Failure> {
+fn preview(
+    connection: &dyn Connection,
+    request: ReschedulePreviewRequest,
+    json: bool,
+) -> Result<Exit, Failure> {
     let preview = connection.run_report(report_query::LoanPreview(request))?.pop().flatten();
     let preview = preview.ok_or_else(|| super::not_found(request.loan_id))?;
     require_accepted(&preview.status)?;
@@ -251,11 +255,11 @@ fn preview(connection: &dyn Connection, request: PreviewRequest, json: bool) -> 
 }
 
 /// Runs `fen loan reschedule`.
-pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn reschedule(arguments: &RescheduleLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     fetch_loan(connection.as_ref(), arguments.loan)?;
     let change = order::Reschedule {
-        shift: input::shift(arguments.due, arguments.to)?,
+        shift: input::due_date_shift(arguments.due, arguments.to)?,
         rate: arguments.rate.as_deref().map(|rate| input::percent("rate", rate)).transpose()?,
         periods: arguments.periods,
         first_due_on: arguments.first_due_on.map(business_date),
@@ -263,30 +267,31 @@ pub(crate) fn reschedule(arguments: &Reschedule, json: bool) -> Result<Exit, Fai
         is_reamortisation: arguments.spread_overdue,
     };
     if arguments.preview {
-        let request = PreviewRequest { loan_id: arguments.loan, effective_on: arguments.event.on, change };
+        let request =
+            ReschedulePreviewRequest { loan_id: arguments.loan, effective_on: arguments.event.on, change };
         return preview(connection.as_ref(), request, json);
     }
     let action = LoanAction::Reschedule(change);
-    let name = print::id(arguments.loan);
+    let name = print::format_id(arguments.loan);
     let message = translate!("cli-loan-rescheduled-loan-fen-loan-lists-its-instalments", loan = name, name);
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
 /// Runs `fen loan sell`.
-pub(crate) fn sell(arguments: &Sell, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn sell(arguments: &SellLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.open()?;
     let (loan, owner) = (fetch_loan(connection.as_ref(), arguments.loan)?, arguments.buyer);
     let action = match &arguments.price {
         Some(price) => {
-            let price = Amount::new(amount(price, ledger_of(connection.as_ref(), &loan)?)?);
+            let price = Amount::new(parse_amount(price, ledger_of(connection.as_ref(), &loan)?)?);
             LoanAction::SellAt { owner, price }
         }
         None => LoanAction::Sell { owner },
     };
     let message = translate!(
         "cli-loan-sold-loan-to",
-        loan = print::id(arguments.loan),
-        buyer = print::id(arguments.buyer)
+        loan = print::format_id(arguments.loan),
+        buyer = print::format_id(arguments.buyer)
     );
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }

@@ -4,9 +4,10 @@ use super::LoanResponse;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::i18n;
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    account, amount, money, new_id, new_number_in_slot, next_step, print_outcome, require_success,
+    format_money, new_id, new_number_in_slot, next_step, parse_amount, print_outcome, require_account,
+    require_success,
 };
 use crate::print;
 use clap::Args;
@@ -15,7 +16,7 @@ use fen_book::loan::order::LoanAction;
 use fen_connection::Connection;
 use fen_terms::Day;
 use fen_workflows::input;
-use fen_workflows::order::loan_event;
+use fen_workflows::order::submit_loan_event;
 use fen_workflows::repayment::{Repayment, RepaymentAmount};
 use std::sync::Arc;
 
@@ -26,18 +27,18 @@ use std::sync::Arc;
   fen loan disburse 1001 500.00 --product 102 --loan 5 --data ./books             a further draw
 
 State only terms that the product leaves open. Exit codes: 0 disbursed, 1 rejected.")]
-pub(crate) struct Disburse {
+pub(crate) struct DisburseLoanArguments {
     /// The borrower's account.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The amount, such as 30000.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The loan product's id.
-    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: u128,
     /// The loan's id [default: a new one, which is printed].
-    #[arg(long, value_name = "LOAN", value_parser = id)]
+    #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: Option<u128>,
     /// The interest rate, in per cent per year.
     #[arg(long, value_name = "PERCENT", conflicts_with = "daily_rate")]
@@ -61,15 +62,15 @@ pub(crate) struct Disburse {
   fen loan repay 5 2150.00 --from 1002 --data ./books
 
 Without --from the borrower's account pays. Paying all that is owed today settles the loan. Exit codes: 0 repaid, 1 rejected.")]
-pub(crate) struct Repay {
+pub(crate) struct RepayLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     /// The amount, such as 2150.00; `due` for what is due today; `all` to settle the loan.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The account that pays.
-    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -82,9 +83,9 @@ pub(crate) struct Repay {
   fen loan write-off 5 --reason \"bankrupt, file 2026/118\" --endpoint 127.0.0.1:7001 --certificates li
 
 Later payments on the loan are recoveries: `fen loan recover`. Exit codes: 0 written off, 1 rejected.")]
-pub(crate) struct WriteOff {
+pub(crate) struct WriteOffLoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -97,11 +98,11 @@ pub(crate) struct WriteOff {
   fen loan recover 5 300.00 --from 1002 --data ./books
 
 Without --from the borrower's account pays. Exit codes: 0 booked, 1 rejected.")]
-pub(crate) struct Recover {
+pub(crate) struct LoanRecoveryArguments {
     #[command(flatten)]
     sum: LoanAmount,
     /// The account that pays.
-    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     from: Option<u128>,
     #[command(flatten)]
     event: LoanEventOptions,
@@ -114,9 +115,9 @@ pub(crate) struct Recover {
   fen loan refund 5 10.00 --data ./books
 
 It is credited to the borrower's account. Exit codes: 0 refunded, 1 rejected.")]
-pub(crate) struct Refund {
+pub(crate) struct LoanRefundArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     /// The amount, such as 10.00 [default: all that was overpaid].
     #[arg(value_name = "AMOUNT")]
@@ -129,7 +130,7 @@ pub(crate) struct Refund {
 #[derive(Args, Debug)]
 pub(super) struct LoanAmount {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     /// The amount, such as 300.00.
     #[arg(value_name = "AMOUNT")]
@@ -148,8 +149,8 @@ impl LoanAmount {
     ) -> Result<Exit, Failure> {
         let connection = options.open()?;
         let ledger = ledger_of(connection.as_ref(), &fetch_loan(connection.as_ref(), self.loan)?)?;
-        let minor = amount(&self.amount, ledger)?;
-        let message = message(&money(ledger, minor), &print::id(self.loan));
+        let minor = parse_amount(&self.amount, ledger)?;
+        let message = message(&format_money(ledger, minor), &print::format_id(self.loan));
         send_event(connection.as_ref(), (self.loan, options), action(Amount::new(minor)), &message, json)
     }
 }
@@ -158,10 +159,10 @@ impl LoanAmount {
 #[derive(Args, Debug)]
 pub(super) struct LoanEventOptions {
     /// The value date [default: the business date].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     pub(super) on: Option<Day>,
     /// An id for this event, which makes it safe to repeat [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -181,21 +182,25 @@ pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<Loan
 
 /// Returns a loan's currency, taken from its account.
 pub(super) fn ledger_of(connection: &dyn Connection, loan: &LoanResponse) -> Result<u32, Failure> {
-    Ok(account(connection, id(&loan.account_id).map_err(Failure::unreachable)?)?.ledger.get())
+    Ok(require_account(connection, parse_id_or_iban(&loan.account_id).map_err(Failure::unreachable)?)?
+        .ledger
+        .get())
 }
 
 /// Rejects a date far from today as the first date of a new ledger, because it becomes the business date,
 /// which cannot be moved back.
 fn check_first_business_date(on: Day) -> Result<(), Failure> {
-    let (today, _) = fen_workflows::files::now(&fen_payments::rules::Rules::default());
-    let Some(reason) = fen_workflows::first_day::implausibility(on, today) else { return Ok(()) };
+    let (today, _) = fen_workflows::files::now(&fen_payments::rules::PaymentFileRules::default());
+    let Some(reason) = fen_workflows::first_day::implausible_first_date_reason(on, today) else {
+        return Ok(());
+    };
     let before = on.plus_days(-1).unwrap_or(on);
     Err(Failure::rejected(i18n::render(&reason))
         .help(translate!("cli-loan-check-year-if-it-is-correct-set", before)))
 }
 
 /// Runs `fen loan disburse`.
-pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn disburse(arguments: &DisburseLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     if connection.day_end_status()?.business_date.is_none() {
@@ -205,30 +210,31 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
         };
         check_first_business_date(on)?;
     }
-    let ledger = account(connection, arguments.account)?.ledger.get();
-    let minor = amount(&arguments.amount, ledger)?;
+    let ledger = require_account(connection, arguments.account)?.ledger.get();
+    let minor = parse_amount(&arguments.amount, ledger)?;
     let loan = match arguments.loan {
         Some(loan) => loan,
         None => new_number_in_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
     let rate = input::rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
-    let action = input::disbursement(arguments.product, arguments.account, minor, rate, arguments.periods);
-    let outcome = require_success(loan_event(connection, event, loan, arguments.event.on, action)?)?;
+    let action =
+        input::disbursement_action(arguments.product, arguments.account, minor, rate, arguments.periods);
+    let outcome = require_success(submit_loan_event(connection, event, loan, arguments.event.on, action)?)?;
     let price = super::format_price(&fetch_loan(connection, loan)?).unwrap_or_default();
-    let name = print::id(loan);
+    let name = print::format_id(loan);
     let message = translate!(
         "cli-loan-disbursed-to-loan-event",
-        amount = money(ledger, minor),
-        account = print::id(arguments.account),
+        amount = format_money(ledger, minor),
+        account = print::format_id(arguments.account),
         loan = name,
         price,
-        event = print::id(event),
+        event = print::format_id(event),
         next_step =
             next_step(text!("cli-common-to-view-it"), &format!("loan {name}"), &arguments.event.books),
         books = next_step(
             text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::id(event)),
+            &format!("reverse {}", print::format_id(event)),
             &arguments.event.books
         )
     );
@@ -236,7 +242,7 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
 }
 
 /// Runs `fen loan repay`.
-pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn repay(arguments: &RepayLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
@@ -244,13 +250,13 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
     let sum = match arguments.amount.as_str() {
         "due" => RepaymentAmount::Due,
         "all" => RepaymentAmount::All,
-        text => RepaymentAmount::Minor(amount(text, ledger)?),
+        text => RepaymentAmount::Minor(parse_amount(text, ledger)?),
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
     let (loan, from, on) = (arguments.loan, arguments.from, arguments.event.on);
     let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
     if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
-        let name = print::id(arguments.loan);
+        let name = print::format_id(arguments.loan);
         return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name)).help(
             translate!(
                 "cli-loan-fen-loan-shows-next-instalments",
@@ -273,14 +279,14 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
         breakdown.map(|(name, part)| format!("{} {}", name, print::money(ledger, *part))).collect();
     let total: i128 = parts.iter().map(|(_, part)| part).sum();
     let books = &arguments.event.books;
-    let name = print::id(arguments.loan);
+    let name = print::format_id(arguments.loan);
     let refund_hint = (after.overpaid.0 > 0).then(|| {
-        let sum = money(ledger, after.overpaid.0.unsigned_abs());
+        let sum = format_money(ledger, after.overpaid.0.unsigned_abs());
         next_step(&translate!("cli-loan-is-owed-to-customer", sum), &format!("loan refund {name}"), books)
     });
     let message = translate!(
         "cli-loan-repaid-of-loan",
-        total = money(ledger, total.unsigned_abs()),
+        total = format_money(ledger, total.unsigned_abs()),
         loan = name,
         breakdown = if breakdown.is_empty() {
             translate!("cli-loan-nothing-new")
@@ -288,35 +294,39 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
             breakdown.join(text!("cli-common-list-separator"))
         },
         payoff = print::money(ledger, after.payoff.0),
-        event = print::id(event),
-        next_step =
-            next_step(text!("cli-common-to-reverse-it"), &format!("reverse {}", print::id(event)), books),
+        event = print::format_id(event),
+        next_step = next_step(
+            text!("cli-common-to-reverse-it"),
+            &format!("reverse {}", print::format_id(event)),
+            books
+        ),
         refund_hint = refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
     );
     print_outcome(&outcome, &[("id", event)], &message, json)
 }
 
 /// Runs `fen loan write-off`.
-pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let connection = connection.as_ref();
     let before = fetch_loan(connection, arguments.loan)?;
     let ledger = ledger_of(connection, &before)?;
     let event = arguments.event.id.unwrap_or_else(new_id);
-    let outcome = loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff)?;
+    let outcome =
+        submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff)?;
     let outcome = require_success(outcome)?;
     let after = fetch_loan(connection, arguments.loan)?;
     let written_off = after.given_up.unwrap_or_default();
     let message = translate!(
         "cli-loan-wrote-off-loan",
-        loan = print::id(arguments.loan),
+        loan = print::format_id(arguments.loan),
         principal = print::money(ledger, written_off.principal.0),
         interest = print::money(ledger, written_off.interest.0),
         currency = print::currency(ledger),
-        event = print::id(event),
+        event = print::format_id(event),
         next_step = next_step(
             text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::id(event)),
+            &format!("reverse {}", print::format_id(event)),
             &arguments.event.books
         )
     );
@@ -324,32 +334,32 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
 }
 
 /// Runs `fen loan recover`.
-pub(crate) fn recover(arguments: &Recover, json: bool) -> Result<Exit, Failure> {
-    let Recover { sum, from, event } = arguments;
-    let action = |amount| LoanAction::Recover { account_id: input::payer(*from), amount };
+pub(crate) fn recover(arguments: &LoanRecoveryArguments, json: bool) -> Result<Exit, Failure> {
+    let LoanRecoveryArguments { sum, from, event } = arguments;
+    let action = |amount| LoanAction::Recover { account_id: input::payer_account_id(*from), amount };
     sum.send(event, action, |sum, loan| translate!("cli-loan-recovered-on-loan", sum, loan), json)
 }
 
 /// Runs `fen loan refund`.
-pub(crate) fn refund(arguments: &Refund, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn refund(arguments: &LoanRefundArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.event.books.open()?;
     let loan = fetch_loan(connection.as_ref(), arguments.loan)?;
     let ledger = ledger_of(connection.as_ref(), &loan)?;
     let minor = match &arguments.amount {
-        Some(text) => amount(text, ledger)?,
+        Some(text) => parse_amount(text, ledger)?,
         None => loan.overpaid.0.unsigned_abs(),
     };
-    let name = print::id(arguments.loan);
+    let name = print::format_id(arguments.loan);
     if minor == 0 {
         return Err(Failure::rejected(translate!("cli-loan-loan-was-not-overpaid", loan = name)));
     }
     let message = translate!(
         "cli-loan-refunded-of-loan-to",
-        amount = money(ledger, minor),
+        amount = format_money(ledger, minor),
         loan = name,
         account_id = loan.account_id
     );
-    let action = LoanAction::Refund { account_id: input::payer(None), amount: Amount::new(minor) };
+    let action = LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
 }
 
@@ -362,8 +372,8 @@ pub(super) fn send_event(
     json: bool,
 ) -> Result<Exit, Failure> {
     let event = options.id.unwrap_or_else(new_id);
-    let outcome = require_success(loan_event(connection, event, loan, options.on, action)?)?;
-    let name = print::id(event);
+    let outcome = require_success(submit_loan_event(connection, event, loan, options.on, action)?)?;
+    let name = print::format_id(event);
     let reverse_hint =
         next_step(text!("cli-common-to-reverse-it"), &format!("reverse {name}"), &options.books);
     print_outcome(

@@ -3,14 +3,14 @@
 use super::operations::{fetch_loan, ledger_of};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::{day, id};
+use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{CommandOutcome, print_outcome, require_success, to_json_line};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_book::Outcome;
-use fen_book::loan::pricing::{Floating, Pricing, Repricing};
+use fen_book::loan::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use fen_connection::report_query;
-use fen_json::loan_queries::QuoteRequest;
+use fen_json::loan_queries::PayoffQuoteRequest;
 use fen_terms::Day;
 use fen_workflows::input;
 
@@ -21,12 +21,12 @@ use fen_workflows::input;
   fen loan quote 5 --on 2026-06-30 --data ./books
 
 The quote assumes that nothing is paid before that date. Exit codes: 0 quoted, 1 rejected.")]
-pub(crate) struct Quote {
+pub(crate) struct PayoffQuoteArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     loan: u128,
     /// The settlement date [default: the business date].
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     on: Option<Day>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -40,9 +40,9 @@ pub(crate) struct Quote {
 
 This registers a new version of the product. The day-end of that date changes the loans. Exit codes: 0 registered, 1 rejected.")]
 #[command(group = clap::ArgGroup::new("new_rate").required(true).args(["reference", "annual_rate", "daily_rate"]))]
-pub(crate) struct Reprice {
+pub(crate) struct RepriceLoanArguments {
     /// The loan product's id.
-    #[arg(value_name = "PRODUCT", value_parser = id)]
+    #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: u128,
     /// The new reference of a floating rate, in per cent per year. Each loan keeps its margin.
     #[arg(long, value_name = "PERCENT")]
@@ -54,7 +54,7 @@ pub(crate) struct Reprice {
     #[arg(long, value_name = "PERCENT")]
     daily_rate: Option<String>,
     /// The first day at the new rate.
-    #[arg(long, value_name = "DATE", value_parser = day)]
+    #[arg(long, value_name = "DATE", value_parser = parse_day)]
     from: Day,
     #[command(flatten)]
     books: LedgerArguments,
@@ -66,11 +66,11 @@ pub(super) fn require_accepted(status: &str) -> Result<(), Failure> {
 }
 
 /// Runs `fen loan quote`.
-pub(crate) fn quote(arguments: &Quote, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn quote(arguments: &PayoffQuoteArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let connection = connection.as_ref();
     let ledger = ledger_of(connection, &fetch_loan(connection, arguments.loan)?)?;
-    let request = QuoteRequest { loan_id: arguments.loan, on: arguments.on };
+    let request = PayoffQuoteRequest { loan_id: arguments.loan, on: arguments.on };
     let quote = connection.run_report(report_query::LoanQuote(request))?.pop().flatten();
     let quote = quote.ok_or_else(|| super::not_found(arguments.loan))?;
     require_accepted(&quote.status)?;
@@ -92,25 +92,28 @@ pub(crate) fn quote(arguments: &Quote, json: bool) -> Result<Exit, Failure> {
         "cli-loan-quote",
         amount = print::money(ledger, quote.payoff.0),
         currency = print::currency(ledger),
-        loan = print::id(arguments.loan),
+        loan = print::format_id(arguments.loan),
         on = quote.on
     );
     print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;
     Ok(Exit::Done)
 }
 
-impl Reprice {
+impl RepriceLoanArguments {
     /// Returns the product's pricing rules with the new rate.
-    fn apply_to(&self, pricing: Pricing) -> Result<Pricing, Failure> {
+    fn apply_to(&self, pricing: ProductPricingRules) -> Result<ProductPricingRules, Failure> {
         let from = self.from;
         match (&self.reference, pricing.floating) {
             (Some(reference), Some(floating)) => {
                 let reference = input::percent("reference", reference)?;
-                Ok(Pricing { floating: Some(Floating { reference, from, ..floating }), ..pricing })
+                Ok(ProductPricingRules {
+                    floating: Some(FloatingRate { reference, from, ..floating }),
+                    ..pricing
+                })
             }
             (None, None) => {
                 let rate = input::rate(self.annual_rate.as_deref(), self.daily_rate.as_deref())?;
-                Ok(Pricing { repricing: rate.map(|rate| Repricing { rate, from }), ..pricing })
+                Ok(ProductPricingRules { repricing: rate.map(|rate| Repricing { rate, from }), ..pricing })
             }
             (Some(_), None) => Err(Failure::rejected(text!("cli-loan-product-rate-is-fixed"))),
             (None, Some(_)) => Err(Failure::rejected(text!("cli-loan-product-rate-floats"))),
@@ -119,7 +122,7 @@ impl Reprice {
 }
 
 /// Runs `fen loan reprice`.
-pub(crate) fn reprice(arguments: &Reprice, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn reprice(arguments: &RepriceLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let stored = connection.products(vec![arguments.product])?.pop().flatten().ok_or_else(|| {
         Failure::rejected(translate!("cli-common-product-does-not-exist", product = arguments.product))

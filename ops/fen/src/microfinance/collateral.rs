@@ -1,17 +1,17 @@
 //! `fen collateral`: the register of collateral, its pledges, and how cover lowers provisions.
 
 use super::common::{
-    AccountArguments, LoanArguments, account_security, change_security, format_amount, percent, pledge_table,
-    send, show_security,
+    AccountArguments, LoanArguments, account_security, change_security, format_amount, parse_percent,
+    pledge_table, send, show_security,
 };
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::id;
-use crate::order::{account, amount, print_outcome, to_json_line};
+use crate::ids::parse_id_or_iban;
+use crate::order::{parse_amount, print_outcome, require_account, to_json_line};
 use crate::print;
 use clap::{Args, Subcommand};
-use fen_book::microfinance::{CollateralKind, CoverPolicy, MicrofinanceAction};
+use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy};
 use fen_book::{AccountId, Amount};
 use fen_json::microfinance::{CollateralResponse, LoanSecurityResponse};
 use fen_terms::Percent;
@@ -28,13 +28,13 @@ See docs/loan-security.md.
 Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    action: Action,
+    action: CollateralCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum CollateralCommand {
     /// Register an item under its owner's account, or record a new valuation.
-    Value(Valuation),
+    Value(CollateralValuationArguments),
     /// Pledge a part of an item's value for a loan.
     Pledge {
         #[command(flatten)]
@@ -46,7 +46,7 @@ enum Action {
     /// End a pledge.
     Release(ItemArguments),
     /// Set the percentage of each kind of cover that a product deducts before provisioning.
-    Policy(Policy),
+    Policy(CoverPolicyArguments),
     /// Show the security of a loan.
     Show(LoanArguments),
     /// List an account's items with their valuations and pledges.
@@ -54,17 +54,17 @@ enum Action {
 }
 
 #[derive(Args, Debug)]
-struct Valuation {
+struct CollateralValuationArguments {
     #[command(flatten)]
     owner: AccountArguments,
     /// The item's id, which is unique per account.
-    #[arg(value_name = "ITEM", value_parser = id)]
+    #[arg(value_name = "ITEM", value_parser = parse_id_or_iban)]
     item: u128,
     /// The value on the business date, such as 8000.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The kind of item: property, vehicle, equipment, inventory or other.
-    #[arg(long, value_name = "KIND", value_parser = kind)]
+    #[arg(long, value_name = "KIND", value_parser = parse_collateral_kind)]
     kind: CollateralKind,
 }
 
@@ -73,10 +73,10 @@ struct ItemArguments {
     #[command(flatten)]
     secured: LoanArguments,
     /// The item's id.
-    #[arg(value_name = "ITEM", value_parser = id)]
+    #[arg(value_name = "ITEM", value_parser = parse_id_or_iban)]
     item: u128,
     /// The account of the item's owner [default: the borrower's].
-    #[arg(long, value_name = "ACCOUNT", value_parser = id)]
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     owner: Option<u128>,
 }
 
@@ -88,67 +88,67 @@ impl ItemArguments {
 }
 
 #[derive(Args, Debug)]
-struct Policy {
+struct CoverPolicyArguments {
     /// The loan product.
-    #[arg(value_name = "PRODUCT", value_parser = id)]
+    #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: u128,
     /// The weight of guarantors' held savings.
-    #[arg(long, value_name = "PERCENT", value_parser = percent, default_value = "0")]
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent, default_value = "0")]
     guarantee: Percent,
     /// The weight of pledged collateral.
-    #[arg(long, value_name = "PERCENT", value_parser = percent, default_value = "0")]
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent, default_value = "0")]
     collateral: Percent,
     /// The weight of the principal for which a group is liable.
-    #[arg(long, value_name = "PERCENT", value_parser = percent, default_value = "0")]
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent, default_value = "0")]
     group: Percent,
     #[command(flatten)]
     books: LedgerArguments,
 }
 
-fn kind(text: &str) -> Result<CollateralKind, String> {
+fn parse_collateral_kind(text: &str) -> Result<CollateralKind, String> {
     CollateralKind::from_name(text).ok_or_else(|| translate!("cli-microfinance-invalid-kind", text))
 }
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.action {
-        Action::Value(options) => value(options, json),
-        Action::Pledge { target, amount: text } => {
+        CollateralCommand::Value(options) => set_collateral_value(options, json),
+        CollateralCommand::Pledge { target, amount: text } => {
             let action = |loan: &LoanSecurityResponse| {
                 let (loan_id, owner, collateral_id) = target.ids(loan);
-                let amount = Amount::new(amount(text, loan.ledger)?);
+                let amount = Amount::new(parse_amount(text, loan.ledger)?);
                 Ok(MicrofinanceAction::PledgeCollateral { loan_id, owner, collateral_id, amount })
             };
             change_security(&target.secured, &action, json)
         }
-        Action::Release(target) => {
+        CollateralCommand::Release(target) => {
             let action = |loan: &LoanSecurityResponse| {
                 let (loan_id, owner, collateral_id) = target.ids(loan);
                 Ok(MicrofinanceAction::ReleaseCollateral { loan_id, owner, collateral_id })
             };
             change_security(&target.secured, &action, json)
         }
-        Action::Policy(options) => {
-            let Policy { product, guarantee, collateral, group, .. } = *options;
-            let policy = CoverPolicy { guarantee, collateral, group };
+        CollateralCommand::Policy(options) => {
+            let CoverPolicyArguments { product, guarantee, collateral, group, .. } = *options;
+            let policy = ProvisionCoverPolicy { guarantee, collateral, group };
             let action = MicrofinanceAction::SetCoverPolicy { product_id: product, policy };
             let outcome = send(options.books.open()?.as_ref(), 0, action)?;
             print_outcome(
                 &outcome,
                 &[],
-                &translate!("cli-microfinance-policy", product = print::id(product)),
+                &translate!("cli-microfinance-policy", product = print::format_id(product)),
                 json,
             )
         }
-        Action::Show(target) => show_security(target, json),
-        Action::List(target) => list(target, json),
+        CollateralCommand::Show(target) => show_security(target, json),
+        CollateralCommand::List(target) => list(target, json),
     }
 }
 
-fn value(options: &Valuation, json: bool) -> Result<Exit, Failure> {
+fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> Result<Exit, Failure> {
     let (connection, owner) = (options.owner.books.open()?, options.owner.account);
-    let ledger = account(connection.as_ref(), owner)?.ledger.get();
-    let value = Amount::new(amount(&options.amount, ledger)?);
+    let ledger = require_account(connection.as_ref(), owner)?.ledger.get();
+    let value = Amount::new(parse_amount(&options.amount, ledger)?);
     let action = MicrofinanceAction::PutCollateral { collateral_id: options.item, kind: options.kind, value };
     let outcome = send(connection.as_ref(), owner, action)?;
     let items = account_security(connection.as_ref(), owner)?.collateral;
@@ -161,7 +161,7 @@ fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let text = if json {
         to_json_line(&security.collateral)?
     } else if security.collateral.is_empty() {
-        translate_line!("cli-microfinance-no-collateral", account = print::id(target.account))
+        translate_line!("cli-microfinance-no-collateral", account = print::format_id(target.account))
     } else {
         security.collateral.iter().map(|item| describe(security.ledger, item)).collect::<Vec<_>>().join("\n")
     };
@@ -172,7 +172,7 @@ fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
 fn describe(ledger: u32, item: &CollateralResponse) -> String {
     let mut text = translate_line!(
         "cli-microfinance-collateral",
-        item = print::id(item.collateral_id.0),
+        item = print::format_id(item.collateral_id.0),
         kind = i18n::display_name(&item.kind),
         value = format_amount(ledger, item.value),
         currency = print::currency(ledger),

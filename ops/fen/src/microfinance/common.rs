@@ -3,8 +3,8 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::id;
-use crate::order::{CommandOutcome, account, print_outcome, require_success, to_json_line};
+use crate::ids::parse_id_or_iban;
+use crate::order::{CommandOutcome, print_outcome, require_account, require_success, to_json_line};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_book::AccountId;
@@ -14,14 +14,14 @@ use fen_connection::{Connection, report_query};
 use fen_json::microfinance::{
     AccountSecurityResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
 };
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_terms::Percent;
 
 // A loan and its ledger. A doc comment would replace the summary of each command that uses it.
 #[derive(Args, Debug)]
 pub(super) struct LoanArguments {
     /// The loan's id.
-    #[arg(value_name = "LOAN", value_parser = id)]
+    #[arg(value_name = "LOAN", value_parser = parse_id_or_iban)]
     pub(super) loan: u128,
     #[command(flatten)]
     pub(super) books: LedgerArguments,
@@ -31,23 +31,23 @@ pub(super) struct LoanArguments {
 #[derive(Args, Debug)]
 pub(super) struct AccountArguments {
     /// The account.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     pub(super) account: u128,
     #[command(flatten)]
     pub(super) books: LedgerArguments,
 }
 
-pub(super) fn percent(text: &str) -> Result<Percent, String> {
+pub(super) fn parse_percent(text: &str) -> Result<Percent, String> {
     Percent::parse(text).ok_or_else(|| translate!("cli-microfinance-invalid-percent", text))
 }
 
 /// Formats an amount without its currency.
-pub(super) fn format_amount(ledger: u32, amount: Minor) -> String {
+pub(super) fn format_amount(ledger: u32, amount: MinorUnits) -> String {
     print::unsigned_money(ledger, amount.0.unsigned_abs())
 }
 
 pub(super) fn unknown_loan(loan: u128) -> Failure {
-    Failure::rejected(translate!("cli-microfinance-unknown-loan", loan = print::id(loan)))
+    Failure::rejected(translate!("cli-microfinance-unknown-loan", loan = print::format_id(loan)))
 }
 
 /// Looks up the borrower, the currency and the security of a loan of either kind.
@@ -63,9 +63,9 @@ pub(super) fn account_security(
     connection: &dyn Connection,
     id: u128,
 ) -> Result<AccountSecurityResponse, Failure> {
-    account(connection, id)?;
+    require_account(connection, id)?;
     let found = connection.run_report(report_query::AccountSecurity(AccountId::new(id)))?.pop().flatten();
-    let missing = || translate!("cli-common-account-does-not-exist", account = print::id(id));
+    let missing = || translate!("cli-common-account-does-not-exist", account = print::format_id(id));
     found.ok_or_else(|| Failure::rejected(missing()))
 }
 
@@ -75,13 +75,17 @@ pub(super) fn send(
     account: u128,
     action: MicrofinanceAction,
 ) -> Result<CommandOutcome, Failure> {
-    let outcome =
-        fen_workflows::order::agree(connection, account, None, AgreementAction::Microfinance(action))?;
+    let outcome = fen_workflows::order::change_agreement(
+        connection,
+        account,
+        None,
+        AgreementAction::Microfinance(action),
+    )?;
     let Some(status) = MicrofinanceStatus::from_name(&outcome.status) else {
         return require_success(outcome);
     };
     let rejection =
-        format!("{}: {}", status.field(), i18n::rejection(status.name()).unwrap_or(status.reason()));
+        format!("{}: {}", status.field(), i18n::rejection_message(status.name()).unwrap_or(status.reason()));
     Err(Failure::rejected(translate!("cli-common-rejected-rejection", rejection)))
 }
 
@@ -110,7 +114,7 @@ fn describe_security(security: &LoanSecurityResponse) -> String {
     let ledger = security.ledger;
     let mut text = translate_line!(
         "cli-microfinance-security",
-        loan = print::id(security.loan_id.0),
+        loan = print::format_id(security.loan_id.0),
         principal = format_amount(ledger, security.principal),
         currency = print::currency(ledger),
         overdue = format_amount(ledger, security.overdue),
@@ -119,7 +123,7 @@ fn describe_security(security: &LoanSecurityResponse) -> String {
         relief = format_amount(ledger, security.provision_relief)
     );
     if let Some(leader) = security.group_leader_account_id {
-        let (leader, called) = (print::id(leader.0), format_amount(ledger, security.group_called));
+        let (leader, called) = (print::format_id(leader.0), format_amount(ledger, security.group_called));
         text += &translate_line!("cli-microfinance-group-is-liable", leader, called);
     }
     text + &guarantee_table(ledger, &security.guarantees) + &pledge_table(ledger, &security.pledges)
@@ -135,7 +139,7 @@ pub(super) fn guarantee_table(ledger: u32, guarantees: &[GuaranteeResponse]) -> 
         Column::Number(text!("cli-microfinance-called")),
     ];
     let rows = guarantees.iter().map(|guarantee| {
-        let ids = [guarantee.loan_id, guarantee.guarantor_account_id].map(|id| print::id(id.0));
+        let ids = [guarantee.loan_id, guarantee.guarantor_account_id].map(|id| print::format_id(id.0));
         let amounts =
             [guarantee.amount, guarantee.held, guarantee.called].map(|amount| format_amount(ledger, amount));
         ids.into_iter().chain(amounts).collect::<Vec<String>>()
@@ -153,7 +157,8 @@ pub(super) fn pledge_table(ledger: u32, pledges: &[PledgeResponse]) -> String {
         Column::Number(text!("cli-microfinance-cover")),
     ];
     let rows = pledges.iter().map(|pledge| {
-        let ids = [pledge.loan_id, pledge.owner_account_id, pledge.collateral_id].map(|id| print::id(id.0));
+        let ids =
+            [pledge.loan_id, pledge.owner_account_id, pledge.collateral_id].map(|id| print::format_id(id.0));
         let amounts = [pledge.amount, pledge.cover].map(|amount| format_amount(ledger, amount));
         ids.into_iter().chain(amounts).collect::<Vec<String>>()
     });

@@ -4,8 +4,8 @@ use super::common::{
     AccountArguments, LoanArguments, account_security, change_security, guarantee_table, send, show_security,
 };
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
-use crate::order::{amount, new_id, print_outcome, to_json_line};
+use crate::ids::parse_id_or_iban;
+use crate::order::{new_id, parse_amount, print_outcome, to_json_line};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{GROUP_MEMBERS_MAX, MicrofinanceAction};
@@ -26,11 +26,11 @@ See docs/loan-security.md.
 Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    action: Action,
+    action: GuaranteeCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum GuaranteeCommand {
     /// Add a guarantor. Their savings are held, and released as the loan is repaid.
     Add {
         #[command(flatten)]
@@ -44,7 +44,7 @@ enum Action {
         #[command(flatten)]
         target: GuarantorArguments,
         /// An idempotency key [default: a new one].
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         id: Option<u128>,
     },
     /// End a guarantee and its hold.
@@ -54,7 +54,7 @@ enum Action {
         #[command(flatten)]
         leader: AccountArguments,
         /// The other members' accounts, separated by commas [default: none, which dissolves the group].
-        #[arg(long, value_name = "ACCOUNTS", value_parser = id, value_delimiter = ',')]
+        #[arg(long, value_name = "ACCOUNTS", value_parser = parse_id_or_iban, value_delimiter = ',')]
         members: Vec<u128>,
     },
     /// Make the borrower's group liable for a loan.
@@ -64,7 +64,7 @@ enum Action {
         #[command(flatten)]
         target: LoanArguments,
         /// An idempotency key [default: a new one].
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         id: Option<u128>,
     },
     /// Show the security of a loan.
@@ -78,7 +78,7 @@ struct GuarantorArguments {
     #[command(flatten)]
     secured: LoanArguments,
     /// The guarantor's account.
-    #[arg(value_name = "GUARANTOR", value_parser = id)]
+    #[arg(value_name = "GUARANTOR", value_parser = parse_id_or_iban)]
     guarantor: u128,
 }
 
@@ -94,32 +94,32 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         change_security(target, &|_| Ok(action.clone()), json)
     };
     match &arguments.action {
-        Action::Add { target, amount: text } => {
+        GuaranteeCommand::Add { target, amount: text } => {
             let (loan_id, guarantor) = target.ids();
             let action = |loan: &LoanSecurityResponse| {
-                let amount = Amount::new(amount(text, loan.ledger)?);
+                let amount = Amount::new(parse_amount(text, loan.ledger)?);
                 Ok(MicrofinanceAction::AddGuarantee { loan_id, guarantor, amount })
             };
             change_security(&target.secured, &action, json)
         }
-        Action::Call { target, id } => {
+        GuaranteeCommand::Call { target, id } => {
             let (id, (loan_id, guarantor)) = (id.unwrap_or_else(new_id), target.ids());
             change(&target.secured, MicrofinanceAction::CallGuarantee { id, loan_id, guarantor })
         }
-        Action::Release(target) => {
+        GuaranteeCommand::Release(target) => {
             let (loan_id, guarantor) = target.ids();
             change(&target.secured, MicrofinanceAction::ReleaseGuarantee { loan_id, guarantor })
         }
-        Action::SetGroup { leader, members } => set_group(leader, members, json),
-        Action::AddGroup(target) => {
+        GuaranteeCommand::SetGroup { leader, members } => set_group(leader, members, json),
+        GuaranteeCommand::AddGroup(target) => {
             change(target, MicrofinanceAction::SecureByGroup { loan_id: target.loan })
         }
-        Action::CallGroup { target, id } => change(
+        GuaranteeCommand::CallGroup { target, id } => change(
             target,
             MicrofinanceAction::CallGroup { id: id.unwrap_or_else(new_id), loan_id: target.loan },
         ),
-        Action::Show(target) => show_security(target, json),
-        Action::List(target) => list(target, json),
+        GuaranteeCommand::Show(target) => show_security(target, json),
+        GuaranteeCommand::List(target) => list(target, json),
     }
 }
 
@@ -142,11 +142,12 @@ fn set_group(leader: &AccountArguments, members: &[u128], json: bool) -> Result<
 }
 
 fn describe_group(security: &AccountSecurityResponse) -> String {
-    let account = print::id(security.account_id.0);
+    let account = print::format_id(security.account_id.0);
     if security.group_members.is_empty() {
         return translate!("cli-microfinance-no-group", account);
     }
-    let members: Vec<String> = security.group_members.iter().map(|member| print::id(member.0)).collect();
+    let members: Vec<String> =
+        security.group_members.iter().map(|member| print::format_id(member.0)).collect();
     translate!("cli-microfinance-group-members", account, members = members.join(", "))
 }
 

@@ -1,11 +1,11 @@
 //! `fen takings`: loans that are repaid by a share of each sale.
 
-use super::common::{AccountArguments, LoanArguments, format_amount, percent, send, unknown_loan};
+use super::common::{AccountArguments, LoanArguments, format_amount, parse_percent, send, unknown_loan};
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
-use crate::ids::{day, id};
-use crate::order::{account, amount, new_id, new_number_in_slot, print_outcome, to_json_line};
+use crate::ids::{parse_day, parse_id_or_iban};
+use crate::order::{new_id, new_number_in_slot, parse_amount, print_outcome, require_account, to_json_line};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{MicrofinanceAction, TakingsTerms};
@@ -25,13 +25,13 @@ See docs/takings-loans.md.
 Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
-    action: Action,
+    action: TakingsLoanCommand,
 }
 
 #[derive(Subcommand, Debug)]
-enum Action {
+enum TakingsLoanCommand {
     /// Disburse a loan to the account whose sales repay it.
-    Disburse(Box<Disbursement>),
+    Disburse(Box<DisburseTakingsLoanArguments>),
     /// Repay a part or the rest from the borrower's balance.
     Repay {
         #[command(flatten)]
@@ -40,7 +40,7 @@ enum Action {
         #[arg(value_name = "AMOUNT")]
         amount: String,
         /// An idempotency key [default: a new one].
-        #[arg(long, value_name = "ID", value_parser = id)]
+        #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
         id: Option<u128>,
     },
     /// Write off a loan. The borrower still owes it, and later sales are recoveries.
@@ -52,24 +52,24 @@ enum Action {
 }
 
 #[derive(Args, Debug)]
-struct Disbursement {
+struct DisburseTakingsLoanArguments {
     /// The borrower's account.
-    #[arg(value_name = "ACCOUNT", value_parser = id)]
+    #[arg(value_name = "ACCOUNT", value_parser = parse_id_or_iban)]
     account: u128,
     /// The amount, such as 10000.00.
     #[arg(value_name = "AMOUNT")]
     amount: String,
     /// The loan product, which provides the limits, classes and provision rates.
-    #[arg(long, value_name = "PRODUCT", value_parser = id)]
+    #[arg(long, value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: u128,
     /// The fixed fee.
     #[arg(long, value_name = "AMOUNT")]
     fee: String,
     /// The share of each sale, in percent.
-    #[arg(long, value_name = "PERCENT", value_parser = percent)]
+    #[arg(long, value_name = "PERCENT", value_parser = parse_percent)]
     share: Percent,
     /// The day on which the rest falls due.
-    #[arg(long = "final", value_name = "DATE", value_parser = day)]
+    #[arg(long = "final", value_name = "DATE", value_parser = parse_day)]
     final_on: Day,
     /// The minimum repayment per period [default: none].
     #[arg(long, value_name = "AMOUNT", conflicts_with = "minimum_divisor")]
@@ -90,7 +90,7 @@ struct Disbursement {
     #[arg(long, value_name = "CODE")]
     sale_code: Option<u16>,
     /// The loan's id [default: a new one, which is printed].
-    #[arg(long, value_name = "ID", value_parser = id)]
+    #[arg(long, value_name = "ID", value_parser = parse_id_or_iban)]
     id: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
@@ -99,26 +99,26 @@ struct Disbursement {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.action {
-        Action::Disburse(options) => disburse(options, json),
-        Action::Repay { target, amount: text, id } => {
+        TakingsLoanCommand::Disburse(options) => disburse(options, json),
+        TakingsLoanCommand::Repay { target, amount: text, id } => {
             let connection = target.books.open()?;
             let loan = require_loan(connection.as_ref(), target.loan)?;
-            let (id, amount) = (id.unwrap_or_else(new_id), Amount::new(amount(text, loan.ledger)?));
+            let (id, amount) = (id.unwrap_or_else(new_id), Amount::new(parse_amount(text, loan.ledger)?));
             let action = MicrofinanceAction::Repay { id, loan_id: target.loan, amount };
             change(connection.as_ref(), (loan.account_id.0, target.loan), action, json)
         }
-        Action::WriteOff(target) => {
+        TakingsLoanCommand::WriteOff(target) => {
             let connection = target.books.open()?;
             let borrower = require_loan(connection.as_ref(), target.loan)?.account_id.0;
             let action = MicrofinanceAction::WriteOff { loan_id: target.loan };
             change(connection.as_ref(), (borrower, target.loan), action, json)
         }
-        Action::Show(target) => {
+        TakingsLoanCommand::Show(target) => {
             let loan = require_loan(target.books.open()?.as_ref(), target.loan)?;
             print_stdout(&if json { to_json_line(&loan)? } else { describe(&loan) })?;
             Ok(Exit::Done)
         }
-        Action::List(target) => list(target, json),
+        TakingsLoanCommand::List(target) => list(target, json),
     }
 }
 
@@ -139,10 +139,11 @@ fn change(
     print_outcome(&outcome, &ids, describe(&require_loan(connection, loan)?).trim_end(), json)
 }
 
-fn disburse(options: &Disbursement, json: bool) -> Result<Exit, Failure> {
+fn disburse(options: &DisburseTakingsLoanArguments, json: bool) -> Result<Exit, Failure> {
     let connection = options.books.open()?;
-    let ledger = account(connection.as_ref(), options.account)?.ledger.get();
-    let parse = |text: Option<&String>| text.map_or(Ok(0), |text| amount(text, ledger)).map(Amount::new);
+    let ledger = require_account(connection.as_ref(), options.account)?.ledger.get();
+    let parse =
+        |text: Option<&String>| text.map_or(Ok(0), |text| parse_amount(text, ledger)).map(Amount::new);
     let terms = TakingsTerms {
         amount: parse(Some(&options.amount))?,
         fee: parse(Some(&options.fee))?,
@@ -167,12 +168,12 @@ fn disburse(options: &Disbursement, json: bool) -> Result<Exit, Failure> {
 
 fn list(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {
     let connection = target.books.open()?;
-    account(connection.as_ref(), target.account)?;
+    require_account(connection.as_ref(), target.account)?;
     let loans = connection.run_report(report_query::AccountTakingsLoans(AccountId::new(target.account)))?;
     let text = if json {
         to_json_line(&loans)?
     } else if loans.is_empty() {
-        translate_line!("cli-microfinance-no-loans", account = print::id(target.account))
+        translate_line!("cli-microfinance-no-loans", account = print::format_id(target.account))
     } else {
         describe_all(&loans.into_iter().flatten().collect::<Vec<_>>())
     };
@@ -189,8 +190,8 @@ pub(crate) fn describe(loan: &TakingsLoanResponse) -> String {
     let ledger = loan.ledger;
     let mut text = translate_line!(
         "cli-microfinance-takings-loan",
-        loan = print::id(loan.id.0),
-        account = print::id(loan.account_id.0),
+        loan = print::format_id(loan.id.0),
+        account = print::format_id(loan.account_id.0),
         state = i18n::display_name(&loan.state),
         amount = format_amount(ledger, loan.amount),
         currency = print::currency(ledger),

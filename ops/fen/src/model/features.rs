@@ -20,7 +20,7 @@ pub(crate) struct ErrorJson<'a> {
 }
 
 /// A row of features, with its expected score if a column provides one.
-pub(super) struct Row {
+pub(super) struct FeatureRow {
     pub(super) line: u64,
     pub(super) features: Result<Features, LineErrors>,
     pub(super) expected: Option<Points>,
@@ -40,12 +40,12 @@ impl ExtraColumns<'_> {
 }
 
 /// A reader for the rows of a file.
-pub(super) enum Source<'s> {
+pub(super) enum FeatureRowReader<'s> {
     Lines(Box<LineSource<'s>>),
     Table(Box<TableSource<'s>>),
 }
 
-impl<'s> Source<'s> {
+impl<'s> FeatureRowReader<'s> {
     /// Opens a file as JSON lines if it starts with `{`, and as CSV otherwise.
     pub(super) fn open(
         path: &Path,
@@ -71,7 +71,7 @@ impl<'s> Source<'s> {
             ..TableConfig::default()
         };
         let table = Table::open(input, &form).map_err(|error| rejected(error.to_string()))?;
-        let columns = columns(table.header(), schema, &extra_columns).map_err(rejected)?;
+        let columns = map_columns_to_features(table.header(), schema, &extra_columns).map_err(rejected)?;
         let expected = extra_columns.expected.map(|name| {
             let column = table.column(name).map_err(|error| rejected(error.to_string()))?;
             column.ok_or_else(|| rejected(format!("column '{name}' does not exist")))
@@ -82,7 +82,7 @@ impl<'s> Source<'s> {
     }
 
     /// Returns the next row, or `None` at the end.
-    pub(super) fn next(&mut self) -> Result<Option<Row>, Failure> {
+    pub(super) fn next(&mut self) -> Result<Option<FeatureRow>, Failure> {
         match self {
             Self::Lines(lines) => lines.next(),
             Self::Table(table) => Ok(table.next()),
@@ -91,7 +91,7 @@ impl<'s> Source<'s> {
 }
 
 /// Maps columns to features. Spaces in a name match the underscores that `LightGBM` replaces them with.
-fn columns(
+fn map_columns_to_features(
     header: &[String],
     schema: &Schema,
     extra_columns: &ExtraColumns,
@@ -143,7 +143,7 @@ pub(super) struct LineSource<'s> {
 }
 
 impl LineSource<'_> {
-    fn next(&mut self) -> Result<Option<Row>, Failure> {
+    fn next(&mut self) -> Result<Option<FeatureRow>, Failure> {
         loop {
             self.line += 1;
             let read = next_line(&mut self.input, &mut self.buffer, LINE_SIZE_MAX);
@@ -157,13 +157,13 @@ impl LineSource<'_> {
                     (Err(LineErrors::new(line, "", message)), None)
                 }
                 LineRead::Read if self.buffer.trim_ascii().is_empty() => continue,
-                LineRead::Read => self.object(),
+                LineRead::Read => self.parse_json_line(),
             };
-            return Ok(Some(Row { line, features, expected }));
+            return Ok(Some(FeatureRow { line, features, expected }));
         }
     }
 
-    fn object(&mut self) -> (Result<Features, LineErrors>, Option<Points>) {
+    fn parse_json_line(&mut self) -> (Result<Features, LineErrors>, Option<Points>) {
         let line_error = |message: String| (Err(LineErrors::new(self.line, "", message)), None);
         let text = match std::str::from_utf8(&self.buffer) {
             Ok(text) => text,
@@ -229,10 +229,10 @@ fn separators(
 }
 
 /// Common placeholders for a missing number.
-const MISSING: [&str; 6] = ["", "NaN", "nan", "NA", "null", "NULL"];
+const MISSING_NUMBER_PLACEHOLDERS: [&str; 6] = ["", "NaN", "nan", "NA", "null", "NULL"];
 
 impl TableSource<'_> {
-    fn next(&mut self) -> Option<Row> {
+    fn next(&mut self) -> Option<FeatureRow> {
         let row = match self.table.next_row() {
             Ok(row) => row?,
             Err(error) => return Some(error_row(&error)),
@@ -242,7 +242,9 @@ impl TableSource<'_> {
             let is_categorical = matches!(feature.kind, FeatureKind::OneOf(_));
             let value = match row.cell(*column) {
                 "" => FeatureInput::Missing,
-                text if !is_categorical && MISSING.contains(&text) => FeatureInput::Missing,
+                text if !is_categorical && MISSING_NUMBER_PLACEHOLDERS.contains(&text) => {
+                    FeatureInput::Missing
+                }
                 text @ ("True" | "False" | "true" | "false") => {
                     FeatureInput::Boolean(text.eq_ignore_ascii_case("true"))
                 }
@@ -261,12 +263,12 @@ impl TableSource<'_> {
             .and_then(|text| Points::parse(&self.separators.normalize(text).unwrap_or(text.to_owned())));
         let line = row.line();
         let features = self.reader.finish().map_err(|errors| LineErrors::of(line, &errors));
-        Some(Row { line, features, expected })
+        Some(FeatureRow { line, features, expected })
     }
 }
 
-fn error_row(error: &TableError) -> Row {
-    Row {
+fn error_row(error: &TableError) -> FeatureRow {
+    FeatureRow {
         line: error.line(),
         features: Err(LineErrors::new(error.line(), "", error.message())),
         expected: None,

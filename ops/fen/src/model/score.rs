@@ -1,6 +1,6 @@
 //! `fen model score`: scores each row of a file with a model.
 
-use super::features::{ErrorJson, ExtraColumns, Row, Source};
+use super::features::{ErrorJson, ExtraColumns, FeatureRow, FeatureRowReader};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_credit::{Contribution, Features, FileError, Schema, Scorer, Scratch};
@@ -80,11 +80,11 @@ struct ScoreJson<'a> {
 }
 
 /// Maximum deviation from the expected score, in units of 10^-10.
-const TOLERANCE: u64 = 10_000;
+const SCORE_TOLERANCE: u64 = 10_000;
 
 /// Totals over all rows.
 #[derive(Default)]
-struct Tally {
+struct ScoringTotals {
     rows: u64,
     rejected: u64,
     mismatched: u64,
@@ -99,8 +99,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let scorer = Scorer::new(model, &schema)
         .ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
     let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
-    let mut source = Source::open(&arguments.features, &schema, extra_columns)?;
-    let (mut tally, mut scratch) = (Tally::default(), Scratch::default());
+    let mut source = FeatureRowReader::open(&arguments.features, &schema, extra_columns)?;
+    let (mut tally, mut scratch) = (ScoringTotals::default(), Scratch::default());
     let mut out = std::io::BufWriter::new(fen_export::output());
     let stdout_failure = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     while let Some(row) = source.next()? {
@@ -126,16 +126,16 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn score_row<'a>(
-    row: &'a Row,
+    row: &'a FeatureRow,
     scorer: &Scorer,
     schema: &'a Schema,
     arguments: &Arguments,
     scratch: &mut Scratch,
-    tally: &mut Tally,
+    tally: &mut ScoringTotals,
 ) -> Result<ScoreJson<'a>, &'a LineErrors> {
     let features = row.features.as_ref().inspect_err(|_| tally.rejected += 1)?;
     let score = scorer.score(features, scratch);
-    let is_expected = row.expected.is_some_and(|expected| expected.distance(score) <= TOLERANCE);
+    let is_expected = row.expected.is_some_and(|expected| expected.distance(score) <= SCORE_TOLERANCE);
     let compares = arguments.expected.is_some();
     if compares && !is_expected {
         tally.mismatched += 1;
@@ -166,8 +166,8 @@ fn score_text(score: &ScoreJson) -> String {
     format!("line {:<6} {:<12}{expected}  {}\n", score.line, score.score, reasons.join(", "))
 }
 
-fn summary(tally: &Tally, expected: Option<&str>) -> String {
-    let Tally { rows, rejected, mismatched } = tally;
+fn summary(tally: &ScoringTotals, expected: Option<&str>) -> String {
+    let ScoringTotals { rows, rejected, mismatched } = tally;
     let compared = match expected {
         None => String::new(),
         Some(column) if *mismatched == 0 => format!("; all scores match '{column}' to within 0.000001"),

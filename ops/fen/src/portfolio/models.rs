@@ -3,11 +3,11 @@
 use crate::exit::Failure;
 use crate::print::{self, Column, count};
 use fen_connection::{Connection, ConnectionError, report_query};
-use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
+use fen_json::report::models::{CreditModelReport, LoansReport, ModelMonthReport, ScoreBandReport};
 use fen_workflows::formatting;
 
 /// Returns the reports of all models that have made a decision.
-pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
+pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<CreditModelReport>, Failure> {
     match books.run_report(report_query::Models(())) {
         // A cluster of an earlier release does not support decisions.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
@@ -16,7 +16,7 @@ pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure>
 }
 
 /// Formats a model's report as text.
-pub(super) fn to_text(model: &ModelReport) -> String {
+pub(super) fn to_text(model: &CreditModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
     let score = if model.is_risk() {
@@ -33,8 +33,8 @@ pub(super) fn to_text(model: &ModelReport) -> String {
         model = short,
         currency = print::currency(ledger),
         score,
-        months = months(&model.months),
-        first_time_borrowers = bands(ledger, &model.bands, &model.first_time_borrowers),
+        months = format_month_table(&model.months),
+        first_time_borrowers = format_score_band_table(ledger, &model.bands, &model.first_time_borrowers),
         drift
     )
 }
@@ -49,10 +49,10 @@ fn interpret_drift(index: &str) -> &'static str {
 }
 
 fn share(part: u64, total: u64) -> String {
-    formatting::ratio(i128::from(part), i128::from(total))
+    formatting::format_percentage(i128::from(part), i128::from(total))
 }
 
-fn months(months: &[MonthReport]) -> String {
+fn format_month_table(months: &[ModelMonthReport]) -> String {
     let columns = [
         Column::Text(text!("cli-portfolio-month")),
         Column::Number(text!("cli-portfolio-decisions")),
@@ -64,9 +64,9 @@ fn months(months: &[MonthReport]) -> String {
     let rows = months.iter().map(|month| {
         vec![
             month.month.clone(),
-            count(month.decided()),
+            count(month.application_count()),
             count(month.approved),
-            share(month.approved, month.decided()),
+            share(month.approved, month.application_count()),
             count(month.referred),
             count(month.refused),
         ]
@@ -74,7 +74,7 @@ fn months(months: &[MonthReport]) -> String {
     print::table(&columns, rows)
 }
 
-fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String {
+fn format_score_band_table(ledger: u32, bands: &[ScoreBandReport], first_time: &LoansReport) -> String {
     let columns = [
         Column::Text(text!("cli-portfolio-score")),
         Column::Number(text!("cli-portfolio-decisions")),
@@ -92,10 +92,10 @@ fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String 
             print::money(ledger, loans.drawn.0),
             count(loans.bad_loans),
             print::money(ledger, loans.bad.0),
-            formatting::ratio(loans.bad.0, loans.drawn.0),
+            formatting::format_percentage(loans.bad.0, loans.drawn.0),
         ]
     };
-    let name = |band: &BandReport| match (&band.from, &band.below) {
+    let name = |band: &ScoreBandReport| match (&band.from, &band.below) {
         (Some(from), Some(below)) => translate!("cli-common-first-to-last", first = from, last = below),
         (None, Some(below)) => translate!("cli-portfolio-below-below", below),
         (Some(from), None) => translate!("cli-portfolio-from-and-above", from),

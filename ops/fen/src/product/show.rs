@@ -2,10 +2,10 @@
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::ids::id;
+use crate::ids::parse_id_or_iban;
 use clap::Args;
 use fen_book::loan::product::Product;
-use fen_json::product_reply::{Term, TermSource, terms};
+use fen_json::product_reply::{ProductTerm, TermSource, terms};
 use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -19,7 +19,7 @@ use std::fmt::Write as _;
 Exit codes: 0 found, 1 no product with this id.")]
 pub(super) struct Arguments {
     /// The product's id.
-    #[arg(value_name = "PRODUCT", value_parser = id)]
+    #[arg(value_name = "PRODUCT", value_parser = parse_id_or_iban)]
     product: u128,
     #[command(flatten)]
     books: LedgerArguments,
@@ -78,8 +78,8 @@ fn to_toml(product: &Product) -> String {
 }
 
 /// Writes a term's amounts in major units, which is the form that cannot be misread.
-fn add_decimal_points(term: &mut Term, decimals: u8) {
-    for path in super::AMOUNTS {
+fn add_decimal_points(term: &mut ProductTerm, decimals: u8) {
+    for path in super::PRODUCT_AMOUNT_PATHS {
         let mut names = path.split('.');
         let is_this_term = names.next() == Some(term.name);
         let value = term.value.as_mut().filter(|_| is_this_term);
@@ -92,7 +92,7 @@ fn add_decimal_points(term: &mut Term, decimals: u8) {
 }
 
 /// Describes a term that each loan sets, and what applies if a loan omits it.
-pub(super) fn describe_per_loan_term(term: &Term) -> String {
+pub(super) fn describe_per_loan_term(term: &ProductTerm) -> String {
     match (&term.value, term.name) {
         (Some(_), "annual_rate") => {
             translate!("cli-product-annual-rate-or-daily-rate-loan")
@@ -104,7 +104,7 @@ pub(super) fn describe_per_loan_term(term: &Term) -> String {
 }
 
 /// Formats a term's value as TOML.
-pub(super) fn value(term: &Term) -> String {
+pub(super) fn value(term: &ProductTerm) -> String {
     term.value.as_ref().map(toml).unwrap_or_default()
 }
 

@@ -21,16 +21,16 @@ use zerocopy::IntoBytes as _;
 
 /// The loan event to prove.
 #[derive(Args, Debug)]
-pub(super) struct LoanEvent {
+pub(super) struct LoanEventArguments {
     /// Prove an event of this loan instead of a transfer: what it posted, and who requested it.
-    #[arg(long, value_name = "ID", value_parser = crate::ids::id, requires = "event", conflicts_with_all = ["transfer", "from"])]
+    #[arg(long, value_name = "ID", value_parser = crate::ids::parse_id_or_iban, requires = "event", conflicts_with_all = ["transfer", "from"])]
     loan: Option<u128>,
     /// With --loan: the kind of event. The latest one is proved.
     #[arg(long, requires = "loan", value_parser = PossibleValuesParser::new(LOAN_OPS))]
     event: Option<String>,
 }
 
-impl LoanEvent {
+impl LoanEventArguments {
     /// Returns the loan, if one is specified.
     pub(super) fn loan(&self) -> Option<u128> {
         self.loan
@@ -53,7 +53,7 @@ fn event_of(posting: &Transfer) -> Option<&'static str> {
 }
 
 /// Builds the proof file from the ledger's records.
-pub(super) fn excerpt(
+pub(super) fn build_excerpt_proof(
     first: u64,
     records: &[Transfer],
     path: Vec<TreeHash>,

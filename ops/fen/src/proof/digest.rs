@@ -1,6 +1,6 @@
 //! `fen proof digest`: signs a digest of the current history.
 
-use super::shards::Shards;
+use super::shards::ShardProofClient;
 use super::signing::sign_head;
 use super::stored;
 use crate::books::{LedgerArguments, LedgerLocation};
@@ -47,7 +47,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         LedgerLocation::Cluster(connection) => {
             let digests_dir =
                 arguments.digests.as_deref().ok_or_else(|| Failure::usage("--digests is missing"))?;
-            let shards = Shards::new(&connection)?;
+            let shards = ShardProofClient::new(&connection)?;
             let signed_digests = shards.sign(digests_dir, &key, arguments.shard, arguments.books)?;
             if json {
                 let digests = signed_digests.iter().map(|(_, digest)| super::fields::digest_json(digest));

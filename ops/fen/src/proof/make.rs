@@ -1,10 +1,10 @@
 //! `fen proof make`: creates an inclusion proof for a transfer or a non-monetary operation, or a consistency
 //! proof between two digests.
 
-use super::caller::{self, LoanEvent};
+use super::caller::{self, LoanEventArguments};
 use super::digest::{sign_and_store, signing_key};
 use super::errors::{history_mismatch, not_covered};
-use super::shards::{ProofRequest, Shards};
+use super::shards::{ProofRequest, ShardProofClient};
 use super::stored::{self, StoredDigest};
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::errors::{ledger_stopped, open_existing};
@@ -43,13 +43,13 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["data", "digest"])]
     digests: Option<PathBuf>,
     /// The transfer to prove.
-    #[arg(long, value_name = "ID", value_parser = crate::ids::id, required_unless_present_any = ["from", "loan", "order"])]
+    #[arg(long, value_name = "ID", value_parser = crate::ids::parse_id_or_iban, required_unless_present_any = ["from", "loan", "order"])]
     transfer: Option<u128>,
     /// The order to prove, if it moved no money: a receivable that was confirmed or passed on, or a credit decision.
-    #[arg(long, value_name = "ID", value_parser = crate::ids::id, conflicts_with_all = ["transfer", "loan", "from"])]
+    #[arg(long, value_name = "ID", value_parser = crate::ids::parse_id_or_iban, conflicts_with_all = ["transfer", "loan", "from"])]
     order: Option<u128>,
     #[command(flatten)]
-    event: LoanEvent,
+    event: LoanEventArguments,
     /// Also prove who requested and who approved it.
     #[arg(long, conflicts_with = "from")]
     who: bool,
@@ -76,7 +76,9 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let text = match arguments.place.location() {
         LedgerLocation::Directory(data) => prove_local(arguments, data)?,
-        LedgerLocation::Cluster(connection) => prove_on_cluster(arguments, &Shards::new(&connection)?)?,
+        LedgerLocation::Cluster(connection) => {
+            prove_on_cluster(arguments, &ShardProofClient::new(&connection)?)?
+        }
     };
     if json {
         let proof = serde_json::json!({ "proof": text });
@@ -98,7 +100,7 @@ fn missing_subject() -> Failure {
 }
 
 /// Number of a loan's most recent postings that are searched for an event.
-const POSTINGS_MAX: u32 = fen_ledger::statement::LINES_MAX;
+const SEARCHED_LOAN_POSTINGS_MAX: u32 = fen_ledger::statement::LINES_MAX;
 
 impl Arguments {
     /// Returns whether the caller's identity is to be proved too.
@@ -124,25 +126,30 @@ impl Arguments {
 fn prove_local(arguments: &Arguments, data: &Path) -> Result<String, Failure> {
     let ledger = open_existing(data)?;
     if let (Some(from), Some(to)) = (&arguments.from, &arguments.to) {
-        return consistency(&ledger, from, to);
+        return prove_consistency(&ledger, from, to);
     }
     let request = arguments.proof_request(|loan| {
-        let postings = ledger.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX);
+        let postings = ledger.loan_postings(loan, Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX);
         postings.map_err(|error| ledger_stopped(&error))
     })?;
     let stored = digest_for(&ledger, data, arguments)?;
-    if request.is_order { order(&ledger, stored, request) } else { inclusion(&ledger, stored, request) }
+    if request.is_order {
+        prove_non_monetary_operation(&ledger, stored, request)
+    } else {
+        prove_inclusion(&ledger, stored, request)
+    }
 }
 
-fn prove_on_cluster(arguments: &Arguments, shards: &Shards) -> Result<String, Failure> {
+fn prove_on_cluster(arguments: &Arguments, shards: &ShardProofClient) -> Result<String, Failure> {
     if let (Some(from), Some(to)) = (&arguments.from, &arguments.to) {
         let (older, newer) = read_digest_pair(from, to)?;
-        return shards.consistency(older, newer);
+        return shards.prove_consistency(older, newer);
     }
-    let request =
-        arguments.proof_request(|loan| shards.loan_postings(loan, Direction::NewestFirst, POSTINGS_MAX))?;
+    let request = arguments.proof_request(|loan| {
+        shards.loan_postings(loan, Direction::NewestFirst, SEARCHED_LOAN_POSTINGS_MAX)
+    })?;
     if let Some(path) = &arguments.digest {
-        return shards.inclusion(read_digest(path)?, request);
+        return shards.prove_inclusion(read_digest(path)?, request);
     }
     let missing = || Failure::usage("specify a digest with --digest, or their directory with --digests");
     let digests = arguments.digests.as_deref().ok_or_else(missing)?;
@@ -184,7 +191,11 @@ fn check_root(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure>
 }
 
 /// Creates the proof for a non-monetary operation, with all of its records.
-fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
+fn prove_non_monetary_operation(
+    ledger: &Ledger,
+    stored: StoredDigest,
+    request: ProofRequest,
+) -> Result<String, Failure> {
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
     let numbers = found
@@ -202,10 +213,10 @@ fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result
     let found_excerpt = found_excerpt
         .map_err(|error| ledger_stopped(&error))?
         .ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
-    caller::excerpt(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored)
+    caller::build_excerpt_proof(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored)
 }
 
-fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
+fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
     let id = TransferId::new(request.id);
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find(id).map_err(|error| ledger_stopped(&error))?;
@@ -218,7 +229,7 @@ fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Re
     if request.with_caller {
         let found_excerpt = tree.excerpt(number, size).map_err(|error| ledger_stopped(&error))?;
         let found_excerpt = found_excerpt.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
-        return caller::excerpt(
+        return caller::build_excerpt_proof(
             found_excerpt.first.get(),
             &found_excerpt.records,
             found_excerpt.path,
@@ -241,7 +252,7 @@ fn read_digest_pair(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDiges
     Ok((older, newer))
 }
 
-fn consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failure> {
+fn prove_consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failure> {
     let (older, newer) = read_digest_pair(from, to)?;
     let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;

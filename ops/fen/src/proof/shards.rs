@@ -39,7 +39,7 @@ impl ProofRequest {
 }
 
 /// A connection to a cluster's shards. See the module documentation.
-pub(super) struct Shards {
+pub(super) struct ShardProofClient {
     runtime: Runtime,
     client: Client,
 }
@@ -54,7 +54,7 @@ fn shard_of(digest: &Digest) -> Result<u32, Failure> {
     shard.ok_or_else(|| Failure::rejected(format!("the digest of {} names no shard", digest.origin)))
 }
 
-impl Shards {
+impl ShardProofClient {
     pub(super) fn new(connection: &ClusterArgs) -> Result<Self, Failure> {
         let runtime = connect::runtime()?;
         let client = runtime.block_on(async { connection.client_with_timeout(PROOF_TIMEOUT) })?;
@@ -108,7 +108,11 @@ impl Shards {
     }
 
     /// Creates an inclusion proof against one digest.
-    pub(super) fn inclusion(&self, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
+    pub(super) fn prove_inclusion(
+        &self,
+        stored: StoredDigest,
+        request: ProofRequest,
+    ) -> Result<String, Failure> {
         let shard = shard_of(&stored.digest)?;
         let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
         if reply.record.is_empty() {
@@ -158,7 +162,11 @@ impl Shards {
     }
 
     /// Creates a consistency proof between two digests of one shard.
-    pub(super) fn consistency(&self, older: StoredDigest, newer: StoredDigest) -> Result<String, Failure> {
+    pub(super) fn prove_consistency(
+        &self,
+        older: StoredDigest,
+        newer: StoredDigest,
+    ) -> Result<String, Failure> {
         let shard = shard_of(&older.digest)?;
         if older.digest.origin != newer.digest.origin {
             return Err(Failure::usage(format!(
@@ -177,7 +185,7 @@ impl Shards {
 
 /// Returns a description of each mismatch between a cluster's shards and their signed digests.
 pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> Result<Vec<String>, Failure> {
-    let shards = Shards::new(connection)?;
+    let shards = ShardProofClient::new(connection)?;
     let (mut count, mut mismatches) = (0, Vec::new());
     for (shard, head) in shards.block_on(shards.client.heads(0, false))? {
         let root = |digest: &Digest| {
@@ -229,7 +237,7 @@ fn build_proof(
         let records = excerpt.records.chunks(RECORD_BYTES).map(Transfer::read_from_bytes);
         let records = records.collect::<Result<Vec<_>, _>>().map_err(|_| malformed_response())?;
         let path = proofs::path(&excerpt.path).ok_or_else(malformed_response)?;
-        return caller::excerpt(excerpt.first, &records, path, stored);
+        return caller::build_excerpt_proof(excerpt.first, &records, path, stored);
     }
     let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
     let path = proofs::path(&reply.path).ok_or_else(malformed_response)?;

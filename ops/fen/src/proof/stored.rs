@@ -9,8 +9,8 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-const DIR_NAME: &str = "digests";
-const EXTENSION: &str = ".digest";
+const DIGEST_DIR_NAME: &str = "digests";
+const DIGEST_FILE_EXTENSION: &str = ".digest";
 
 /// A digest and its signed note.
 pub(super) struct StoredDigest {
@@ -20,7 +20,7 @@ pub(super) struct StoredDigest {
 
 /// Returns the digest directory of a ledger's data directory.
 pub(super) fn digest_dir(directory: &Path) -> PathBuf {
-    directory.join(DIR_NAME)
+    directory.join(DIGEST_DIR_NAME)
 }
 
 /// Returns the digest directory of one shard of a cluster, under the directory specified for digests.
@@ -31,7 +31,7 @@ pub(super) fn shard_digest_dir(digests: &Path, shard: u32) -> PathBuf {
 /// Durably writes a digest into the directory. An existing one with the same size and date is replaced.
 pub(super) fn store(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, Failure> {
     let date = digest.date.as_deref().unwrap_or("none");
-    let path = dir.join(format!("{:020}-{date}{EXTENSION}", digest.head.size));
+    let path = dir.join(format!("{:020}-{date}{DIGEST_FILE_EXTENSION}", digest.head.size));
     let draft = path.with_extension("draft");
     let write = || -> io::Result<()> {
         fs::create_dir_all(dir)?;
@@ -55,7 +55,7 @@ fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     };
     let paths = items.map(|item| item.map(|item| item.path())).collect::<io::Result<Vec<_>>>();
     let mut paths = paths.map_err(failure)?;
-    paths.retain(|path| path.to_string_lossy().ends_with(EXTENSION));
+    paths.retain(|path| path.to_string_lossy().ends_with(DIGEST_FILE_EXTENSION));
     paths.sort_unstable();
     Ok(paths)
 }

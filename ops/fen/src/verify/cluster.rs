@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The time allowed for a cluster to recalculate its ledger.
-const TIMEOUT: Duration = Duration::from_mins(2);
+const CLUSTER_VERIFY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The advice printed if errors were found.
 const ADVICE: &str = "VERIFICATION FAILED. If a replica did not respond or payments kept arriving, verify again. If a \
@@ -47,10 +47,14 @@ pub(super) fn run(
 ) -> Result<Exit, Failure> {
     // Report a directory without digests before the replicas start their work.
     let history = digests.map_or(Ok(Vec::new()), |digests| check_shard_digests(reach, digests))?;
-    let bar = crate::progress::items("loans", 0);
+    let bar = crate::progress::items_bar("loans", 0);
     let on_progress = |loans| bar.inc(loans);
     let reply = block_on(async {
-        reach.client_with_timeout(TIMEOUT)?.verify_with_findings(&on_progress).await.map_err(failure)
+        reach
+            .client_with_timeout(CLUSTER_VERIFY_TIMEOUT)?
+            .verify_with_findings(&on_progress)
+            .await
+            .map_err(failure)
     });
     bar.finish_and_clear();
     let (reply, notes, findings) = reply?;
@@ -111,7 +115,7 @@ fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
         audit.open_pendings += replica.open_pendings;
         for totals in &replica.ledgers {
             let ledger_totals = audit.ledgers.entry(totals.ledger).or_default();
-            add(ledger_totals, totals).ok_or_else(malformed)?;
+            add_ledger_totals(ledger_totals, totals).ok_or_else(malformed)?;
         }
     }
     if counted_shards.is_empty() {
@@ -122,7 +126,7 @@ fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     Ok((audit, digests.join(" ")))
 }
 
-fn add(sum: &mut LedgerTotals, part: &wire::LedgerTotals) -> Option<()> {
+fn add_ledger_totals(sum: &mut LedgerTotals, part: &wire::LedgerTotals) -> Option<()> {
     let total = |text: &str| text.parse::<Total>().ok();
     sum.accounts += part.accounts;
     sum.debits_posted.include(total(&part.debits_posted)?);

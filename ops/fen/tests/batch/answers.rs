@@ -2,7 +2,7 @@
 //! collected.
 
 use super::{Bank, run};
-use crate::fen::{code, err, out, text};
+use crate::fen::{code, stderr_text, stdout_text, text};
 use serde_json::json;
 
 /// Returns a file of two payments between IBANs, with remittance information.
@@ -36,8 +36,8 @@ impl Bank {
         let data = self.data();
         let command_line = [&["batch", "statement"], arguments, &["--data", text(&data)]].concat();
         let output = run(&command_line, b"");
-        assert_eq!(code(&output), 0, "{}", err(&output));
-        out(&output)
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+        stdout_text(&output)
     }
 }
 
@@ -51,7 +51,7 @@ fn texts<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
 fn pay_invoices(bank: &Bank) -> ([String; 2], std::path::PathBuf) {
     let [payer, payee] = ["DE07999900000000000001", "DE77999900000000000002"].map(account);
     let mut session = bank.session();
-    super::all_created(&session.send(
+    super::assert_all_created(&session.send(
         &json!({"op": "create_accounts", "events": [{"id": payer, "ledger": 978, "code": 1}]}).to_string(),
     ));
     session.finish();
@@ -103,7 +103,7 @@ fn encrypted_files_stay_readable_across_key_rotation() {
     bank.file("files.key", &old);
     let sent_again = run(&["batch", "encrypt", "--key", text(&key), "--data", text(&bank.data())], b"");
     assert_eq!(code(&sent_again), 3);
-    assert!(err(&sent_again).contains("a key that was not given"), "{}", err(&sent_again));
+    assert!(stderr_text(&sent_again).contains("a key that was not given"), "{}", stderr_text(&sent_again));
     bank.file("files.key", &new);
     assert_eq!(bank.batch(&["submit", text(&file)]).1[0]["taken"], 2, "a resubmission is recognised");
 }
@@ -184,14 +184,14 @@ fn open_day_has_no_closing_balance() {
     pay("B");
     assert_eq!(id(&["--from", "2026-03-02"])[1], ids[0][1], "a closed day's statement keeps its id");
     let output = run(&["batch", "statement", "1", "--from", "2027-01-01", "--data", text(&bank.data())], b"");
-    assert!(err(&output).contains("has not come"), "{}", err(&output));
+    assert!(stderr_text(&output).contains("has not come"), "{}", stderr_text(&output));
 }
 
 #[test]
 fn status_report_shows_the_collected_amount() {
     let bank = Bank::open();
     let mut session = bank.session();
-    super::all_created(
+    super::assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
                 "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
@@ -222,7 +222,7 @@ fn status_report_shows_the_collected_amount() {
 fn loan_entries_show_payer_texts() {
     let bank = Bank::open();
     let mut session = bank.session();
-    super::all_created(
+    super::assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
                 "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
@@ -242,7 +242,7 @@ fn loan_entries_show_payer_texts() {
     assert_eq!(parts, 2, "{paid}");
     assert_eq!(texts(&paid, "Ustrd"), ["Instalment of March"; 2]);
     assert_eq!(texts(&paid, "EndToEndId"), ["C-1"; 2]);
-    let output = out(&run(&["statement", "9", "--data", text(&bank.data())], b""));
+    let output = stdout_text(&run(&["statement", "9", "--data", text(&bank.data())], b""));
     assert!(output.contains("loan 55 repaid, principal: Instalment of March"), "{output}");
 }
 
@@ -268,12 +268,17 @@ fn check_sums_each_currency_and_fails_on_rejected_dates() {
     );
     let output = run(&["batch", "check", text(&file)], b"");
     assert_eq!(
-        (code(&output), out(&output).contains("100.00 CNY, 50.00 EUR")),
+        (code(&output), stdout_text(&output).contains("100.00 CNY, 50.00 EUR")),
         (0, true),
         "{}",
-        out(&output)
+        stdout_text(&output)
     );
     let rules = bank.file("rules.toml", "[dates]\npast = \"refuse\"\n");
     let output = run(&["batch", "check", text(&file), "--rules", text(&rules)], b"");
-    assert_eq!((code(&output), out(&output).contains("will be rejected")), (1, true), "{}", out(&output));
+    assert_eq!(
+        (code(&output), stdout_text(&output).contains("will be rejected")),
+        (1, true),
+        "{}",
+        stdout_text(&output)
+    );
 }

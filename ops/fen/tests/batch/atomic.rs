@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-const COUNT: usize = 9_000;
+const PAYMENT_COUNT: usize = 9_000;
 
 impl Bank {
     /// Writes an all-or-nothing file of one-fen payments from one account, followed by one final payment.
     fn atomic_file(&self, name: &str, last_debit: u32, last_amount: &str) -> PathBuf {
-        self.atomic_file_of(COUNT, name, last_debit, last_amount)
+        self.atomic_file_of(PAYMENT_COUNT, name, last_debit, last_amount)
     }
 
     fn atomic_file_of(&self, count: usize, name: &str, last_debit: u32, last_amount: &str) -> PathBuf {
@@ -45,13 +45,13 @@ fn file_larger_than_a_command_is_atomic() {
     assert_eq!(exit, 1);
     assert_eq!(
         [&lines[0]["state"], &lines[0]["taken"], &lines[0]["refused"]],
-        [&json!("done"), &json!(0), &json!(COUNT)]
+        [&json!("done"), &json!(0), &json!(PAYMENT_COUNT)]
     );
     assert_eq!(bank.debits(1_000), (before.to_string(), "0".to_owned()), "the reservations are released");
     let results = bank.result("SHORT", "csv");
-    assert_eq!(results.matches("RJCT,ED05").count(), COUNT - 1);
+    assert_eq!(results.matches("RJCT,ED05").count(), PAYMENT_COUNT - 1);
     assert!(
-        results.contains(&format!("W-{COUNT},transfer,3,1,0,10.01,CNY,0.00,RJCT,AM04")),
+        results.contains(&format!("W-{PAYMENT_COUNT},transfer,3,1,0,10.01,CNY,0.00,RJCT,AM04")),
         "{results:.400}"
     );
 
@@ -60,9 +60,9 @@ fn file_larger_than_a_command_is_atomic() {
     assert_eq!(exit, 0);
     assert_eq!(
         [&lines[0]["state"], &lines[0]["taken"], &lines[0]["taken_sum"]],
-        [&json!("done"), &json!(COUNT), &json!("99.99")]
+        [&json!("done"), &json!(PAYMENT_COUNT), &json!("99.99")]
     );
-    assert_eq!(bank.debits(1_000), ((before + COUNT - 1).to_string(), "0".to_owned()));
+    assert_eq!(bank.debits(1_000), ((before + PAYMENT_COUNT - 1).to_string(), "0".to_owned()));
     let first = bank.result("ENOUGH", "csv");
     let folder = std::fs::read_dir(bank.data().join("batches")).unwrap().flatten();
     for folder in folder {
@@ -70,9 +70,12 @@ fn file_larger_than_a_command_is_atomic() {
     }
     bank.batch(&["submit", fen::text(&enough)]);
     let count_accepted = |text: &str| text.matches(",ACSC,").count();
-    assert_eq!((count_accepted(&first), count_accepted(&bank.result("ENOUGH", "csv"))), (COUNT, COUNT));
+    assert_eq!(
+        (count_accepted(&first), count_accepted(&bank.result("ENOUGH", "csv"))),
+        (PAYMENT_COUNT, PAYMENT_COUNT)
+    );
     bank.batch(&["submit", fen::text(&short)]);
-    assert_eq!(bank.debits(1_000), ((before + COUNT - 1).to_string(), "0".to_owned()));
+    assert_eq!(bank.debits(1_000), ((before + PAYMENT_COUNT - 1).to_string(), "0".to_owned()));
 }
 
 /// A small file is one linked command. A plain retry would be rejected, because its transfers already exist.
@@ -98,7 +101,7 @@ fn resubmitted_small_atomic_file_reports_original_outcome() {
 
 #[test]
 fn atomic_file_survives_interruption() {
-    for (last_amount, outcomes_min) in [("10.00", 1), ("10.00", COUNT as u64), ("10.01", 1)] {
+    for (last_amount, outcomes_min) in [("10.00", 1), ("10.00", PAYMENT_COUNT as u64), ("10.01", 1)] {
         let bank = Bank::open();
         let file = bank.atomic_file("CUT", 3, last_amount);
         let data = bank.data();
@@ -114,9 +117,9 @@ fn atomic_file_survives_interruption() {
         bank.batch(&["run"]);
         let (_, lines) = bank.batch(&["status", "CUT"]);
         let succeeds = last_amount == "10.00";
-        let accepted = if succeeds { COUNT } else { 0 };
+        let accepted = if succeeds { PAYMENT_COUNT } else { 0 };
         assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(accepted)]);
-        let debits = if succeeds { 20_000 + COUNT - 1 } else { 20_000 };
+        let debits = if succeeds { 20_000 + PAYMENT_COUNT - 1 } else { 20_000 };
         assert_eq!(bank.debits(1_000), (debits.to_string(), "0".to_owned()));
     }
 }
@@ -137,16 +140,16 @@ fn cancelling_atomic_file_releases_reservations() {
     child.wait().unwrap();
     let cancel = ["batch", "cancel", "STOP", "--by", "anna", "--json", "--data", fen::text(&data)];
     let output = fen::run(&cancel, b"");
-    let stdout = fen::out(&output);
+    let stdout = fen::stdout_text(&output);
     let (_, lines) = bank.batch(&["status", "STOP"]);
     // The file may have been committed before the kill. It is then executed and cannot be cancelled.
     if stdout.is_empty() {
-        assert!(fen::err(&output).contains("already_"), "{}", fen::err(&output));
+        assert!(fen::stderr_text(&output).contains("already_"), "{}", fen::stderr_text(&output));
         bank.batch(&["run"]);
         assert_eq!(bank.debits(1_000).1, "0");
         return;
     }
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("cancelled"), &json!(0)]);
     assert_eq!(bank.debits(1_000), ("20000".to_owned(), "0".to_owned()));
-    assert_eq!(bank.result("STOP", "csv").matches("RJCT,DS02").count(), COUNT);
+    assert_eq!(bank.result("STOP", "csv").matches("RJCT,DS02").count(), PAYMENT_COUNT);
 }

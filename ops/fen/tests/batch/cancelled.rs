@@ -1,6 +1,6 @@
 //! Cancelled files: no further items are executed, and those already executed are reported.
 
-use super::{Bank, ITEM_COUNT, RULES, all_created, kill_run};
+use super::{Bank, ITEM_COUNT, RULES, assert_all_created, kill_run};
 use crate::fen::text;
 use serde_json::json;
 
@@ -42,14 +42,14 @@ fn items_executed_before_cancellation_are_reported() {
 fn partial_collection_is_reported_after_cancellation() {
     let bank = Bank::open();
     let mut session = bank.session();
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "9",
         "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
             .to_string(),
         ),
     );
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "create_transfers", "events": [{"id": "99", "debit_account_id": "9",
         "credit_account_id": "1000", "amount": "44000", "ledger": 156, "code": 1}]})
@@ -77,7 +77,7 @@ fn partial_collection_of_due_amount_is_reported_with_its_timestamp() {
         json!({"op": "create_transfers", "events": [{"id": "99", "debit_account_id": "9",
             "credit_account_id": "1000", "amount": "44000", "ledger": 156, "code": 1}]}),
     ] {
-        all_created(&session.send(&command.to_string()));
+        assert_all_created(&session.send(&command.to_string()));
     }
     session.finish();
     bank.day_end("2026-04-01");

@@ -2,10 +2,10 @@
 //! the ledger predicts its rejections.
 
 use super::{Bank, run};
-use crate::fen::{code, err, out, text};
+use crate::fen::{code, stderr_text, stdout_text, text};
 use serde_json::json;
 
-const FIRST: &str = "id,act,debit_account,credit_account,amount,currency\n\
+const FIRST_SALARY_FILE_CSV: &str = "id,act,debit_account,credit_account,amount,currency\n\
                      SAL-1,transfer,1000,1,1000.00,CNY\n\
                      SAL-2,transfer,1000,2,2000.00,CNY\n\
                      SAL-3,transfer,1000,33,3000.00,CNY\n";
@@ -24,8 +24,8 @@ impl Bank {
 #[test]
 fn corrected_file_is_held_until_confirmed() {
     let bank = Bank::open();
-    let first = bank.file("salaries.csv", FIRST);
-    let corrected = bank.file("corrected.csv", &FIRST.replace(",33,", ",3,"));
+    let first = bank.file("salaries.csv", FIRST_SALARY_FILE_CSV);
+    let corrected = bank.file("corrected.csv", &FIRST_SALARY_FILE_CSV.replace(",33,", ",3,"));
     assert_eq!(bank.batch(&["submit", text(&first), "--message-id", "FIRST"]).1[0]["taken"], 2);
 
     let (exit, found) = bank.batch(&["check", text(&corrected)]);
@@ -48,7 +48,7 @@ fn corrected_file_is_held_until_confirmed() {
     // Without the items that were already paid, the file is accepted immediately.
     let rest = bank.file(
         "rest.csv",
-        &FIRST
+        &FIRST_SALARY_FILE_CSV
             .replace(",33,", ",3,")
             .replace("SAL-1,transfer,1000,1,1000.00,CNY\n", "")
             .replace("SAL-2,transfer,1000,2,2000.00,CNY\n", ""),
@@ -97,8 +97,10 @@ fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
 #[test]
 fn duplicates_from_another_directory_are_found_in_the_ledger() {
     let bank = Bank::open();
-    let (first, corrected) =
-        (bank.file("salaries.csv", FIRST), bank.file("corrected.csv", &FIRST.replace(",33,", ",3,")));
+    let (first, corrected) = (
+        bank.file("salaries.csv", FIRST_SALARY_FILE_CSV),
+        bank.file("corrected.csv", &FIRST_SALARY_FILE_CSV.replace(",33,", ",3,")),
+    );
     let other_dir = bank.directory.path().join("there");
     bank.batch(&["submit", text(&first), "--message-id", "FIRST", "--files", text(&other_dir)]);
     let output = bank.rejection(&["submit", text(&corrected)]);
@@ -142,8 +144,8 @@ fn check_predicts_ledger_rejections() {
     assert_eq!(codes, ["A", "B", "D", "F", "G", "I", "J"], "{result}");
     let data = bank.data();
     let output = run(&["batch", "check", text(&file), "--message-id", "MIXED", "--data", text(&data)], b"");
-    assert_eq!((code(&output), err(&output)), (0, String::new()));
-    assert!(out(&output).contains("already submitted and is done"), "{}", out(&output));
+    assert_eq!((code(&output), stderr_text(&output)), (0, String::new()));
+    assert!(stdout_text(&output).contains("already submitted and is done"), "{}", stdout_text(&output));
 }
 
 #[test]
@@ -176,7 +178,7 @@ fn moved_booking_date_is_reported() {
     );
     let data = bank.data();
     let output = run(&["batch", "submit", text(&late), "--data", text(&data)], b"");
-    let output = out(&output);
+    let output = stdout_text(&output);
     assert!(
         output
             .contains("1 item for 2026-02-01 will be booked on 2026-03-02 instead: that day is in the past"),
@@ -185,20 +187,23 @@ fn moved_booking_date_is_reported() {
 }
 
 /// A payment list without dates, as a member of staff would send it.
-const LIST: &str = "id,act,debit_account,credit_account,amount,currency\n\
+const UNDATED_PAYMENT_LIST: &str = "id,act,debit_account,credit_account,amount,currency\n\
                     OCT-01,transfer,1000,1,32.50,CNY\nOCT-02,transfer,1000,2,28.00,CNY\n";
 
 #[test]
 fn resent_list_is_held_until_the_next_month() {
     let bank = Bank::open();
     bank.day_end("2026-03-01");
-    let list = bank.file("list.csv", LIST);
+    let list = bank.file("list.csv", UNDATED_PAYMENT_LIST);
     assert_eq!(bank.batch(&["submit", text(&list)]).0, 0);
     // Files from earlier releases have no index.
     for directory in std::fs::read_dir(bank.data().join("batches")).unwrap() {
         std::fs::remove_file(directory.unwrap().path().join("payments.index")).unwrap();
     }
-    for (day, saved) in [("2026-03-02", LIST.replace('\n', "\r\n")), ("2026-03-15", LIST.replace(',', ";"))] {
+    for (day, saved) in [
+        ("2026-03-02", UNDATED_PAYMENT_LIST.replace('\n', "\r\n")),
+        ("2026-03-15", UNDATED_PAYMENT_LIST.replace(',', ";")),
+    ] {
         bank.day_end(day);
         let output = bank.rejection(&["submit", text(&bank.file("again.csv", &saved))]);
         assert!(
@@ -208,7 +213,7 @@ fn resent_list_is_held_until_the_next_month() {
         );
     }
     bank.day_end("2026-03-31");
-    let next = bank.file("next.csv", &format!("{LIST}\n"));
+    let next = bank.file("next.csv", &format!("{UNDATED_PAYMENT_LIST}\n"));
     assert_eq!(bank.batch(&["submit", text(&next)]).0, 0, "April's salaries are not duplicates");
     assert_eq!(bank.received_amount(1), 6_500);
 }
@@ -216,8 +221,9 @@ fn resent_list_is_held_until_the_next_month() {
 #[test]
 fn only_new_pays_just_the_new_items() {
     let bank = Bank::open();
-    assert_eq!(bank.batch(&["submit", text(&bank.file("list.csv", LIST))]).0, 0);
-    let corrected = bank.file("corrected.csv", &format!("{LIST}OCT-03,transfer,1000,3,1.00,CNY\n"));
+    assert_eq!(bank.batch(&["submit", text(&bank.file("list.csv", UNDATED_PAYMENT_LIST))]).0, 0);
+    let corrected =
+        bank.file("corrected.csv", &format!("{UNDATED_PAYMENT_LIST}OCT-03,transfer,1000,3,1.00,CNY\n"));
     let (_, found) = bank.batch(&["check", text(&corrected)]);
     assert_eq!((&found[0]["repeats"], &found[0]["new_items"][0]["id"]), (&json!(2), &json!("OCT-03")));
     for _again in 0..2 {
@@ -227,8 +233,11 @@ fn only_new_pays_just_the_new_items() {
     assert_eq!([1, 2, 3].map(|account| bank.received_amount(account)), [3_250, 2_800, 100]);
     let output = bank.rejection(&["submit", text(&corrected)]);
     assert!(output.contains("only the new payments in this file were accepted"), "{output}");
-    let output =
-        bank.rejection(&["submit", text(&bank.file("none.csv", &format!("{LIST}\n"))), "--only-new"]);
+    let output = bank.rejection(&[
+        "submit",
+        text(&bank.file("none.csv", &format!("{UNDATED_PAYMENT_LIST}\n"))),
+        "--only-new",
+    ]);
     assert!(output.contains("the file has no new items: earlier files already paid"), "{output}");
 }
 
@@ -272,7 +281,7 @@ fn payments_with_one_id_are_distinguished_by_instruction_id() {
     }
     let statement = || {
         let data = bank.data();
-        out(&run(&["batch", "statement", "2", "--from", "2026-03-02", "--data", text(&data)], b""))
+        stdout_text(&run(&["batch", "statement", "2", "--from", "2026-03-02", "--data", text(&data)], b""))
     };
     assert!(statement().contains("for Bo") && !statement().contains("for Ann"), "{}", statement());
     bank.batch(&["erase", "PAY", "--item", "PAY"]);

@@ -47,8 +47,8 @@ fn batch(nodes: &Nodes, endpoints: &str, files: &str, arguments: &[&str]) -> Vec
         .copied()
         .collect();
     let output = nodes.run(&command_line);
-    assert!(fen::code(&output) < 2, "{arguments:?}: {}", fen::err(&output));
-    fen::out(&output).lines().map(|exec_line| serde_json::from_str(exec_line).unwrap()).collect()
+    assert!(fen::code(&output) < 2, "{arguments:?}: {}", fen::stderr_text(&output));
+    fen::stdout_text(&output).lines().map(|exec_line| serde_json::from_str(exec_line).unwrap()).collect()
 }
 
 fn start(nodes: &Nodes, endpoints: &str, arguments: &[&str]) -> Child {
@@ -128,7 +128,7 @@ fn every_item_executes_once_despite_killed_processes() {
     std::fs::write(nodes.directory().join("other.csv"), other).unwrap();
     let output =
         nodes.run(&["batch", "submit", "other.csv", "--message-id", "MANY", "--endpoint", &endpoints]);
-    assert!(fen::err(&output).contains("DU01"), "{}", fen::err(&output));
+    assert!(fen::stderr_text(&output).contains("DU01"), "{}", fen::stderr_text(&output));
     nodes.run_ok(&["verify", "--endpoint", &endpoints]);
 }
 

@@ -1,7 +1,7 @@
 //! Checks and submits each sample file in `ops/examples/payments` as its README describes.
 
 use super::run;
-use crate::fen::{Session, code, err, out, text};
+use crate::fen::{Session, code, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -37,8 +37,8 @@ fn every_sample_is_accepted_in_full() {
             let mut arguments = vec!["batch", verb, text(&file), "--data", text(&data), "--json"];
             arguments.extend(rules.iter().flat_map(|rules| ["--rules", text(rules)]));
             let output = run(&arguments, b"");
-            assert_eq!(code(&output), 0, "{name}: {}{}", out(&output), err(&output));
-            serde_json::from_str(&out(&output)).unwrap()
+            assert_eq!(code(&output), 0, "{name}: {}{}", stdout_text(&output), stderr_text(&output));
+            serde_json::from_str(&stdout_text(&output)).unwrap()
         };
         let checked = batch("check");
         assert_eq!([&checked["items"], &checked["currency"]], [&json!(items), &json!(currency)], "{name}");

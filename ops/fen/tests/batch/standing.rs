@@ -1,6 +1,6 @@
 //! Standing instructions: submitted as a file and executed by day-end, once on each due date.
 
-use super::{Bank, all_created, fen};
+use super::{Bank, assert_all_created, fen};
 use serde_json::{Value, json};
 
 /// Returns the name, accepted item count and total of each file that day-end executed.
@@ -13,7 +13,7 @@ fn executed_files(lines: &[Value]) -> Vec<[&Value; 3]> {
 fn day_end_executes_standing_instructions() {
     let bank = Bank::open();
     let mut session = bank.session();
-    all_created(
+    assert_all_created(
         &session.send(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7",
         "account_id": "9", "amount": "50000", "effective_on": "2026-03-02", "periods": 5})
@@ -74,7 +74,7 @@ fn day_end_executes_standing_instructions() {
     let data = bank.data();
     let statement = |from: &str| {
         let output = fen::run(&["batch", "statement", "2", "--from", from, "--data", fen::text(&data)], b"");
-        fen::out(&output).matches("<Ustrd>Rent of flat 7</Ustrd>").count()
+        fen::stdout_text(&output).matches("<Ustrd>Rent of flat 7</Ustrd>").count()
     };
     assert_eq!([statement("2026-03-05"), statement("2026-04-05")], [1, 1]);
     assert_eq!(list[1]["remittance"], "Rent of flat 7");

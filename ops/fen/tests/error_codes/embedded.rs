@@ -1,7 +1,7 @@
 //! Runs a day of staff commands on two embedded ledgers, one with messages and one with their ids.
 
 use super::CODES_AS_MESSAGES;
-use crate::fen::{code, err, fen, out};
+use crate::fen::{code, fen, stderr_text, stdout_text};
 use serde_json::Value;
 use std::path::Path;
 use std::process::Output;
@@ -66,8 +66,8 @@ fn collect_outcomes(value: &Value, found: &mut Vec<String>) {
 }
 
 /// Returns the exit code, and the outcomes in the JSON output.
-fn behaviour(output: &Output) -> (i32, Vec<String>) {
-    let (text, mut found) = (out(output), Vec::new());
+fn exit_code_and_outcomes(output: &Output) -> (i32, Vec<String>) {
+    let (text, mut found) = (stdout_text(output), Vec::new());
     for value in serde_json::Deserializer::from_str(&text).into_iter::<Value>().map_while(Result::ok) {
         collect_outcomes(&value, &mut found);
     }
@@ -92,12 +92,23 @@ fn run_all(variables: &[(&str, &str)]) -> Vec<Output> {
 fn staff_commands_behave_alike_without_their_messages() {
     let (with_messages, with_ids) = (run_all(&[]), run_all(&CODES_AS_MESSAGES));
     for (((command, succeeds), normal), replaced) in COMMANDS.iter().zip(&with_messages).zip(&with_ids) {
-        assert_eq!(normal.status.success(), *succeeds, "{command}: {}{}", out(normal), err(normal));
-        assert_eq!(behaviour(normal), behaviour(replaced), "{command}: {}", err(replaced));
+        assert_eq!(
+            normal.status.success(),
+            *succeeds,
+            "{command}: {}{}",
+            stdout_text(normal),
+            stderr_text(normal)
+        );
+        assert_eq!(
+            exit_code_and_outcomes(normal),
+            exit_code_and_outcomes(replaced),
+            "{command}: {}",
+            stderr_text(replaced)
+        );
     }
-    let opened = out(&with_ids[0]);
+    let opened = stdout_text(&with_ids[0]);
     assert!(opened.contains("cli-account-"), "the messages were not replaced: {opened}");
     // Both payments of the valid file and one of the mixed file have arrived.
-    let (_, payee) = behaviour(with_ids.last().unwrap());
+    let (_, payee) = exit_code_and_outcomes(with_ids.last().unwrap());
     assert!(payee.iter().any(|field| field.replace('"', "") == "credits_posted=3300"), "{payee:?}");
 }

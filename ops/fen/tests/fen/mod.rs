@@ -34,12 +34,12 @@ pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Output {
 }
 
 /// Returns standard output as text.
-pub(crate) fn out(output: &Output) -> String {
+pub(crate) fn stdout_text(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).expect("UTF-8")
 }
 
 /// Returns standard error as text.
-pub(crate) fn err(output: &Output) -> String {
+pub(crate) fn stderr_text(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).expect("UTF-8")
 }
 

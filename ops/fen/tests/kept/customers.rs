@@ -2,7 +2,7 @@
 //! `compat/make/customers` writes the fixture.
 
 use super::recorded::{assert_matches, query, release_directories};
-use super::{Dev, unpacked};
+use super::{DevClusterProcess, unpacked};
 use crate::nodes::fen;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 /// The first node's client port, which is stored in the fixture.
 const PORT: u16 = 21621;
 /// The personal data of customer 3 before the erasure.
-const ERASED: [&str; 6] =
+const ERASED_PERSONAL_DATA: [&str; 6] =
     ["Vergessen", "X1234567", "+49 40 5555", "Hamburg", "erasmus@", "Requested erasure"];
 
 /// The comparison with a recording allows added fields, so the absence of the erased data needs its own
@@ -18,7 +18,7 @@ const ERASED: [&str; 6] =
 fn assert_records(recording: &Path, directory: &Path, target: &[&str]) {
     assert_matches(recording, directory, target);
     let customer = query(directory, "customer 3 --json", target);
-    for value in ERASED {
+    for value in ERASED_PERSONAL_DATA {
         assert!(!customer.contains(value), "erased data is readable with {target:?}: {customer}");
     }
 }
@@ -67,7 +67,7 @@ fn released_customer_backups_are_restored() {
 fn every_node_of_a_released_cluster_returns_its_customer_records_before_and_after_the_upgrade() {
     for release in release_directories() {
         let directory = unpacked(&release, "customers");
-        let _cluster = Dev::start(directory.path(), &PORT.to_string());
+        let _cluster = DevClusterProcess::start(directory.path(), &PORT.to_string());
         let assert_all_nodes = || {
             for port in PORT..PORT + 3 {
                 let target = ["--endpoint", &format!("127.0.0.1:{port}")];

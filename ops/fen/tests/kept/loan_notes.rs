@@ -1,6 +1,6 @@
 //! `fen verify --endpoint` lists a loan that the rules of an earlier release posted wrongly.
 
-use crate::fen::{code, err, out, run};
+use crate::fen::{code, run, stderr_text, stdout_text};
 use serde_json::{Value, json};
 
 const LOAN: &str = "987654";
@@ -17,14 +17,26 @@ fn write_off_unpaid_loan(endpoint: &str) {
     ];
     let input = lines.map(|line| line.to_string() + "\n").concat();
     let output = run(&["exec", "--endpoint", endpoint], input.as_bytes());
-    assert_eq!(out(&output).matches("\"created\"").count(), 4, "{}{}", out(&output), err(&output));
+    assert_eq!(
+        stdout_text(&output).matches("\"created\"").count(),
+        4,
+        "{}{}",
+        stdout_text(&output),
+        stderr_text(&output)
+    );
 }
 
 pub(super) fn check(endpoint: &str) {
     write_off_unpaid_loan(endpoint);
     let output = run(&["verify", "--endpoint", endpoint, "--json"], b"");
-    assert_eq!(code(&output), 0, "a note does not fail verification: {}{}", out(&output), err(&output));
-    let report: Value = serde_json::from_str(&out(&output)).unwrap();
+    assert_eq!(
+        code(&output),
+        0,
+        "a note does not fail verification: {}{}",
+        stdout_text(&output),
+        stderr_text(&output)
+    );
+    let report: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
     let notes = report["notes"].as_array().unwrap().iter().filter_map(Value::as_str);
     let notes: Vec<&str> =
         notes.filter(|note| note.starts_with(&format!("loan {LOAN} needs review"))).collect();

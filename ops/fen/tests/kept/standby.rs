@@ -11,7 +11,7 @@ use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 /// The standby's client addresses, which are stored in the fixture.
-const TARGET: [&str; 2] = ["--endpoint", "127.0.0.1:21641,127.0.0.1:21642,127.0.0.1:21643"];
+const STANDBY_ADDRESSES: [&str; 2] = ["--endpoint", "127.0.0.1:21641,127.0.0.1:21642,127.0.0.1:21643"];
 const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(1);
 const PAYMENT: &str = "pay 9000 0x10000000000000001 1.00 --id 99 --json";
 
@@ -44,13 +44,15 @@ impl Drop for Node {
 }
 
 fn run(directory: &Path, command: &str) -> Value {
-    let output = fen().current_dir(directory).args(command.split(' ')).args(TARGET).output().unwrap();
+    let output =
+        fen().current_dir(directory).args(command.split(' ')).args(STANDBY_ADDRESSES).output().unwrap();
     assert!(output.status.success(), "{command}: {output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
 fn standby_status(directory: &Path) -> Value {
-    let status: Value = serde_json::from_str(&query(directory, "cluster status --json", &TARGET)).unwrap();
+    let status: Value =
+        serde_json::from_str(&query(directory, "cluster status --json", &STANDBY_ADDRESSES)).unwrap();
     status["standby"].clone()
 }
 
@@ -64,7 +66,7 @@ fn released_standby_resumes_following_and_is_promoted() {
         // The recorded balances include payments that are only in the archive.
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         loop {
-            let found = mismatches(&balances, directory, &TARGET);
+            let found = mismatches(&balances, directory, &STANDBY_ADDRESSES);
             if found.is_empty() {
                 break;
             }
@@ -75,7 +77,7 @@ fn released_standby_resumes_following_and_is_promoted() {
 
         run(directory, "cluster promote --confirm north --json");
         assert_eq!(standby_status(directory), Value::Null);
-        assert_matches(&balances, directory, &TARGET);
+        assert_matches(&balances, directory, &STANDBY_ADDRESSES);
         assert_eq!(run(directory, PAYMENT)["status"], "created");
         run(directory, "verify --json");
     }

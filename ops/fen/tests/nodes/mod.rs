@@ -2,7 +2,7 @@
 
 #![allow(dead_code, reason = "each test file uses only part of this module")]
 
-use fen_cluster::local::Layout;
+use fen_cluster::local::LocalClusterLayout;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
@@ -46,7 +46,7 @@ impl Nodes {
 
     /// Writes the configuration for a node of the given cluster.
     pub(crate) fn write_config(&mut self, node: u64, cluster: &str) {
-        let port = Layout::free_port(1).unwrap();
+        let port = LocalClusterLayout::free_port(1).unwrap();
         let client = format!("127.0.0.1:{port}");
         let text = format!(
             "cluster = \"{cluster}\"\nnode = {node}\ndata = \"node-{node}\"\npeer_address = \"127.0.0.1:{}\"\n\

@@ -1,6 +1,6 @@
 //! Compares request schemas with the code that reads the requests, which is not derived from them.
 
-use super::validator::Description;
+use super::validator::ApiDescription;
 use fen_json::FieldError;
 use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Value, json};
@@ -19,13 +19,13 @@ const OTHER_COMMANDS: [(&str, &str); 8] = [
 ];
 
 /// A place in a request: its JSON pointer, its schema, and a request that has a sample value there.
-struct Place<'a> {
+struct RequestField<'a> {
     pointer: String,
     schema: &'a Value,
     request: Value,
 }
 
-impl Place<'_> {
+impl RequestField<'_> {
     fn request_with(&self, value: Value) -> Value {
         let mut request = self.request.clone();
         *request.pointer_mut(&self.pointer).unwrap() = value;
@@ -39,21 +39,21 @@ impl Place<'_> {
 }
 
 /// Returns every place that an operation's request schema declares, at any depth.
-fn places<'a>(description: &'a Description, operation: &'a Value) -> Vec<Place<'a>> {
+fn request_fields<'a>(description: &'a ApiDescription, operation: &'a Value) -> Vec<RequestField<'a>> {
     let body = &operation["requestBody"]["content"]["application/json"];
     let schema = description.resolve(&body["schema"]);
-    let mut pending = vec![Place { pointer: String::new(), schema, request: body["example"].clone() }];
+    let mut pending = vec![RequestField { pointer: String::new(), schema, request: body["example"].clone() }];
     let mut places = Vec::new();
     while let Some(place) = pending.pop() {
         for (name, schema) in place.schema["properties"].as_object().into_iter().flatten() {
             let mut request = place.request.clone();
             request.pointer_mut(&place.pointer).unwrap()[name.as_str()] = description.sample(schema);
             let pointer = format!("{}/{name}", place.pointer);
-            pending.push(Place { pointer, schema: description.resolve(schema), request });
+            pending.push(RequestField { pointer, schema: description.resolve(schema), request });
         }
         if let Some(items) = place.schema.get("items") {
             let (pointer, request) = (format!("{}/0", place.pointer), place.request.clone());
-            pending.push(Place { pointer, schema: description.resolve(items), request });
+            pending.push(RequestField { pointer, schema: description.resolve(items), request });
         }
         places.push(place);
     }
@@ -63,11 +63,11 @@ fn places<'a>(description: &'a Description, operation: &'a Value) -> Vec<Place<'
 /// Sends an unknown field in every object of a request. The error lists the fields that the reader accepts
 /// there, which must be exactly those of the schema.
 pub(super) fn assert_same_fields(
-    description: &Description,
+    description: &ApiDescription,
     operation: &Value,
     send: &dyn Fn(&Value) -> Value,
 ) {
-    for place in places(description, operation) {
+    for place in request_fields(description, operation) {
         let Some(properties) = place.schema["properties"].as_object() else { continue };
         let response = send(&place.request_with(json!({"probe": 1})));
         let location = format!("{} {}: {response}", operation["operationId"], place.pointer);
@@ -88,10 +88,10 @@ pub(super) fn parse(op: &str, body: &Value) -> Result<ExecCommand, FieldError> {
 
 /// Checks that the reader of a ledger command accepts a value of each field's type, has the same bounds as
 /// the schema, and requires no field of the example that the schema calls optional.
-pub(super) fn assert_same_types(description: &Description, operation: &Value) {
+pub(super) fn assert_same_types(description: &ApiDescription, operation: &Value) {
     let other = OTHER_COMMANDS.into_iter().find(|(id, _)| operation["operationId"] == *id).map(|(_, op)| op);
     let Some(op) = operation["x-fen-op"].as_str().or(other) else { return };
-    for place in places(description, operation) {
+    for place in request_fields(description, operation) {
         let rejects = |value: Value| {
             parse(op, &place.request_with(value)).err().filter(|error| {
                 // The sample can conflict with the example's other fields.

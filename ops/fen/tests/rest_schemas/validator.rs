@@ -4,9 +4,9 @@
 use serde_json::{Value, json};
 
 /// An API description.
-pub(super) struct Description(pub(super) Value);
+pub(super) struct ApiDescription(pub(super) Value);
 
-impl Description {
+impl ApiDescription {
     /// Follows a reference, if `node` is one.
     pub(super) fn resolve<'a>(&'a self, node: &'a Value) -> &'a Value {
         node["$ref"].as_str().map_or(node, |target| self.0.pointer(&target[1..]).expect(target))

@@ -5,7 +5,7 @@ use super::requests::Subject;
 
 use fen_access::Operation;
 use fen_access::access::AccessCommand;
-use fen_access::request::Request;
+use fen_access::request::AccessControlRequest;
 use fen_api::{Client, ClientError, records, wire};
 use fen_book::payment_files::{
     BatchFile, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction, Next,
@@ -50,7 +50,7 @@ fn empty_texts(subject: Subject) -> wire::TextsPiece {
 /// The total amount of [`pending_file`].
 pub(super) const FILE_SUM: u128 = 9_000;
 
-fn access(request: &Request) -> String {
+fn access_request_json(request: &AccessControlRequest) -> String {
     serde_json::to_string(request).unwrap()
 }
 
@@ -116,7 +116,13 @@ async fn customer_call(client: &Client, operation: Operation, subject: Subject) 
         Op::EraseCustomer => CustomerRequest::Erase(subject.account(5)),
         _other_group => return None,
     };
-    formatted(client.access(&access(&Request::Customers(serde_json::to_value(request).unwrap()))).await)
+    formatted(
+        client
+            .access(&access_request_json(&AccessControlRequest::Customers(
+                serde_json::to_value(request).unwrap(),
+            )))
+            .await,
+    )
 }
 
 /// Sends a call about nodes, shards or access.
@@ -136,22 +142,38 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         Op::Diagnose => client.diagnostics().await.map(drop),
         Op::ChangeMembers => client.remove_node(99).await,
         Op::Upgrade => client.upgrade(None).await,
-        Op::ReadAccess => return formatted(client.access(&access(&Request::List)).await),
+        Op::ReadAccess => {
+            return formatted(client.access(&access_request_json(&AccessControlRequest::List)).await);
+        }
         Op::Grant => {
             let order = AccessCommand::Revoke { principal: "nobody-there".parse().unwrap(), role: None };
-            return formatted(client.access(&access(&Request::Order(order))).await);
+            return formatted(client.access(&access_request_json(&AccessControlRequest::Order(order))).await);
         }
-        Op::CloseAccess => return formatted(client.access(&access(&Request::Close)).await),
+        Op::CloseAccess => {
+            return formatted(client.access(&access_request_json(&AccessControlRequest::Close)).await);
+        }
         Op::RevokeCertificates => {
             return formatted(
-                client.access(&access(&Request::RevokeCertificates { lists: String::new() })).await,
+                client
+                    .access(&access_request_json(&AccessControlRequest::RevokeCertificates {
+                        lists: String::new(),
+                    }))
+                    .await,
             );
         }
-        Op::ReadProposals => return formatted(client.access(&access(&Request::Proposals)).await),
-        Op::DecideProposal => {
-            return formatted(client.access(&access(&Request::Withdraw { id: 999_999_999 })).await);
+        Op::ReadProposals => {
+            return formatted(client.access(&access_request_json(&AccessControlRequest::Proposals)).await);
         }
-        Op::LogIn => return formatted(client.access(&access(&Request::Link)).await),
+        Op::DecideProposal => {
+            return formatted(
+                client
+                    .access(&access_request_json(&AccessControlRequest::Withdraw { id: 999_999_999 }))
+                    .await,
+            );
+        }
+        Op::LogIn => {
+            return formatted(client.access(&access_request_json(&AccessControlRequest::Link)).await);
+        }
         // There is no such standby, and an authorised caller gets that error.
         Op::SwitchSites => client.promote("north").await,
         _other_group => return None,

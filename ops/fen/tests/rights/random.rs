@@ -1,17 +1,19 @@
-//! Sends random requests under random grants for [`SECONDS`], or for `FEN_RIGHTS_SECONDS` if it is set.
+//! Sends random requests under random grants for [`DEFAULT_RUN_SECONDS`], or for `FEN_RIGHTS_SECONDS` if it is set.
 //! `FEN_SEED` reproduces a run.
 //!
 //! Requests are sent in rounds. Each round covers every operation through every interface that supports it,
 //! in random order and as random users. Roles are reassigned continually. A mismatch is printed immediately
-//! and fails the test at the end. A run of [`LONG_SECONDS`] also fails if any combination of operation, role,
+//! and fails the test at the end. A run of [`FULL_COVERAGE_SECONDS_MIN`] also fails if any combination of operation, role,
 //! interface and scope was not covered.
 
 use super::requests::Subject;
-use super::{Expected, HeldRole, Interface, Observed, adjust_for_interface, cells, documented_outcome};
+use super::{
+    ExpectedOutcome, HeldRole, Interface, ObservedOutcome, adjust_for_interface, cells, documented_outcome,
+};
 use crate::bank::{Bank, CNY, USD};
 
 use fen_access::access::{AccessCommand, Scope};
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Operation, Role};
 use fen_api::ErrorCode;
 use fen_api::compat_0_2_0_3::rejection_code;
@@ -19,9 +21,9 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 /// The default duration of a run.
-const SECONDS: u64 = 5;
+const DEFAULT_RUN_SECONDS: u64 = 5;
 /// The duration from which a run must achieve full coverage.
-const LONG_SECONDS: u64 = 1_800;
+const FULL_COVERAGE_SECONDS_MIN: u64 = 1_800;
 /// The number of users.
 const USERS: u64 = 12;
 /// The number of requests between role changes, and between withdrawals of all pending proposals, whose
@@ -64,7 +66,7 @@ impl Rng {
     }
 
     /// Returns every combination of operation and interface, in random order.
-    fn round(&mut self) -> Vec<(Operation, Interface)> {
+    fn shuffled_combinations(&mut self) -> Vec<(Operation, Interface)> {
         let every = |operation: &Operation| Interface::ALL.map(|interface| (*operation, interface));
         let mut round: Vec<(Operation, Interface)> = Operation::ALL.iter().flat_map(every).collect();
         for last in (1..round.len()).rev() {
@@ -138,7 +140,7 @@ async fn random_requests_under_random_grants_match_the_docs() {
     // Only a run with an explicit duration draws a new seed.
     let default_seed = number("FEN_RIGHTS_SECONDS").map_or(1, |_| u64::from(std::process::id()));
     let seed = number("FEN_SEED").unwrap_or(default_seed);
-    let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(SECONDS));
+    let (mut rng, seconds) = (Rng(seed), number("FEN_RIGHTS_SECONDS").unwrap_or(DEFAULT_RUN_SECONDS));
     eprintln!("FEN_SEED={seed}");
     let mut bank = Bank::with_nodes(1, 2);
     bank.with_helpers().await;
@@ -160,7 +162,7 @@ async fn random_requests_under_random_grants_match_the_docs() {
     let (mut coverage, mut mismatches, mut round) = (Coverage::default(), 0_u32, Vec::new());
     while Instant::now() < deadline {
         let Some(case) = round.pop() else {
-            round = rng.round();
+            round = rng.shuffled_combinations();
             continue;
         };
         let (operation, interface) = case;
@@ -180,8 +182,8 @@ async fn random_requests_under_random_grants_match_the_docs() {
             subject,
             interface,
         );
-        let is_leaked = expected == Expected::Hidden
-            && observed == Observed::Allowed
+        let is_leaked = expected == ExpectedOutcome::Hidden
+            && observed == ObservedOutcome::Allowed
             && mentions_currency(&response, subject.ledger);
         if !expected.accepts(observed) || is_leaked {
             mismatches += 1;
@@ -209,19 +211,23 @@ async fn random_requests_under_random_grants_match_the_docs() {
         missing.len()
     );
     assert_eq!(mismatches, 0, "FEN_SEED={seed}: see the mismatches above");
-    assert!(seconds < LONG_SECONDS || missing.is_empty(), "not covered: {missing:?}");
+    assert!(seconds < FULL_COVERAGE_SECONDS_MIN || missing.is_empty(), "not covered: {missing:?}");
 }
 
 impl Bank {
     /// Withdraws all pending proposals, each as its proposer.
     async fn withdraw_all(&self, reader: &str) {
-        let Ok(AccessReply::Proposals(all)) = self.access_request(reader, &Request::Proposals).await else {
+        let Ok(AccessReply::Proposals(all)) =
+            self.access_request(reader, &AccessControlRequest::Proposals).await
+        else {
             panic!("expected a list of proposals")
         };
         for view in all {
-            let proposer = view.proposal.by.short();
+            let proposer = view.proposal.by.short_name();
             // Ignore errors for proposals that have already ended.
-            let _result = self.access_request(&proposer, &Request::Withdraw { id: view.proposal.id }).await;
+            let _result = self
+                .access_request(&proposer, &AccessControlRequest::Withdraw { id: view.proposal.id })
+                .await;
         }
     }
 
@@ -238,22 +244,25 @@ impl Bank {
         let mut commands = vec![AccessCommand::Revoke { principal: principal(), role: None }];
         commands.extend(roles.iter().map(grant));
         for command in commands {
-            let pending = self.access_request("sun", &Request::Order(command)).await.unwrap_err();
+            let pending =
+                self.access_request("sun", &AccessControlRequest::Order(command)).await.unwrap_err();
             let id = rejection_code(&pending, ErrorCode::InvalidRequest)
                 .proposal()
                 .unwrap_or_else(|| panic!("{pending}"));
-            let Ok(AccessReply::Proposals(all)) = self.access_request("wu", &Request::Proposals).await else {
+            let Ok(AccessReply::Proposals(all)) =
+                self.access_request("wu", &AccessControlRequest::Proposals).await
+            else {
                 panic!("expected a list of proposals")
             };
             let hash = all.iter().find(|view| view.proposal.id == id).unwrap().proposal.hash();
-            self.access_request("wu", &Request::Release { id, hash }).await.unwrap();
+            self.access_request("wu", &AccessControlRequest::Release { id, hash }).await.unwrap();
         }
     }
 }
 
 #[test]
 fn round_covers_every_operation() {
-    let round = Rng(1).round();
+    let round = Rng(1).shuffled_combinations();
     assert_eq!(round.len(), Operation::ALL.len() * Interface::ALL.len());
     for operation in Operation::ALL {
         assert_eq!(cells(*operation).0.len(), Role::ALL.len());

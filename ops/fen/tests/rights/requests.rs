@@ -44,7 +44,7 @@ impl Subject {
         u128::from(self.ledger)
     }
 
-    fn major(self) -> String {
+    fn amount_in_major_units(self) -> String {
         format!("{}.{:02}", self.amount / 100, self.amount % 100)
     }
 }
@@ -129,7 +129,7 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
     use Operation as Op;
     let Subject { ledger, id, amount } = subject;
     let (first, second, third) = (subject.account(1), subject.account(2), subject.account(3));
-    let major = subject.major();
+    let major = subject.amount_in_major_units();
     let on_account = |op: &str, extra_fields: &str| {
         line(format!("{{\"op\":\"{op}\",\"account_id\":\"{first}\"{extra_fields}}}"))
     };
@@ -258,7 +258,7 @@ fn loan_request(operation: Operation, subject: Subject) -> Option<OperationReque
     use Operation as Op;
     let Subject { id, amount, .. } = subject;
     let (loan, product, account, major) =
-        (subject.loan(), subject.product(), subject.account(2), subject.major());
+        (subject.loan(), subject.product(), subject.account(2), subject.amount_in_major_units());
     let loan_line = |op: &str, extra_fields: &str| {
         line(format!("{{\"op\":\"{op}\",\"id\":\"{id}\",\"loan_id\":\"{loan}\"{extra_fields}}}"))
     };

@@ -22,11 +22,11 @@ fn quoted_loan(terms: &PaymentTerms) -> Option<u128> {
         text.match_indices("LOAN").find_map(|(index, keyword)| {
             let rest = text[index + keyword.len()..].trim_start_matches([' ', '-', ':', '#', '/']);
             let word = rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').next()?;
-            values::id(word)
+            values::parse_id(word)
         })
     };
     let mut texts = terms.reference.iter().chain(&terms.remittance);
-    texts.find_map(after_keyword).or_else(|| values::id(terms.reference.as_deref()?))
+    texts.find_map(after_keyword).or_else(|| values::parse_id(terms.reference.as_deref()?))
 }
 
 impl PaymentEngine {

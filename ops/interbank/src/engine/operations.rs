@@ -161,7 +161,7 @@ impl PaymentEngine {
         let (account, loan) = match (&request.account, &request.loan) {
             (Some(number), None) => (self.rules.account(&account_number(number)), None),
             (None, Some(loan)) => {
-                let loan = values::id(loan).unwrap_or_default();
+                let loan = values::parse_id(loan).unwrap_or_default();
                 let facts = self.ledger.loan(loan).await?;
                 (facts.map(|facts| facts.account), Some(loan))
             }

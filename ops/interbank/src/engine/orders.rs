@@ -100,10 +100,13 @@ impl PaymentEngine {
         if rules.is_own_bank(&order.creditor.bank) {
             return Err(invalid("creditor.bank", "this is the bank itself; use `fen pay`"));
         }
-        let amount = order.amount.as_deref().map(|text| values::decimal(text, rules.currency.decimals()));
+        let amount =
+            order.amount.as_deref().map(|text| values::parse_scaled_decimal(text, rules.currency.decimals()));
         let mut amount = amount.transpose().map_err(|cause| invalid("amount", cause))?;
-        let loan =
-            order.loan.as_deref().map(|text| values::id(text).ok_or_else(|| invalid("loan", "not an id")));
+        let loan = order
+            .loan
+            .as_deref()
+            .map(|text| values::parse_id(text).ok_or_else(|| invalid("loan", "not an id")));
         let loan = loan.transpose()?;
         if let Some(loan) = loan {
             let facts = self.ledger.loan(loan).await?.filter(|facts| facts.account == account);

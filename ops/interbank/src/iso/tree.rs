@@ -1,10 +1,10 @@
 //! A document in memory: its elements in document order, with all their text in one buffer.
 
 use super::error::ReadErrorKind;
-use fen_payments::iso::xml::{Token, Xml};
+use fen_payments::iso::xml::{Token, XmlReader};
 use fen_payments::reason::FileError;
 
-/// A range of [`Tree::buffer`].
+/// A range of [`Tree::pack_messages`].
 #[derive(Clone, Copy, Default)]
 struct BufferRange {
     start: u32,
@@ -48,7 +48,7 @@ impl Tree {
     }
 
     fn fill(&mut self, bytes: &[u8]) -> Result<(), FileError> {
-        let mut xml = Xml::new(bytes);
+        let mut xml = XmlReader::new(bytes);
         let mut open: Vec<usize> = Vec::new();
         loop {
             match xml.next()? {
@@ -152,7 +152,7 @@ impl<'a> ElementRef<'a> {
             return Some(self.tree.get(self.element().namespace).to_owned());
         }
         let attribute = format!("xmlns:{prefix}");
-        let (mut xml, mut scopes, mut opened) = (Xml::new(bytes), Vec::new(), 0);
+        let (mut xml, mut scopes, mut opened) = (XmlReader::new(bytes), Vec::new(), 0);
         while opened <= self.index {
             match xml.next().ok()? {
                 Token::Open => {

@@ -16,7 +16,7 @@ use fen_connection::Connection;
 use fen_ledger::Total;
 use fen_terms::Day;
 use fen_terms::shown::{count, currency, money};
-use fen_workflows::formatting::total;
+use fen_workflows::formatting::format_total;
 use maud::{Markup, html};
 
 /// A date field of a report: its label, its parameter and its value.
@@ -169,7 +169,7 @@ fn render_journal(chart: &Chart, journal: &DayJournal) -> Markup {
         TableColumn::Number(staff.credit),
     ];
     let row = |line: &JournalLine<'_>| {
-        let side = |sum: Total| html! { @if sum != Total::default() { (total(line.ledger, sum)) } };
+        let side = |sum: Total| html! { @if sum != Total::default() { (format_total(line.ledger, sum)) } };
         vec![
             html! { (line.entry) },
             html! { span.quiet { (line.number) } " " (line.name) @if !line.branch.is_empty() { " (" (line.branch) ")" } },

@@ -23,7 +23,7 @@ use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::{AccountFlags, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_terms::shown::unsigned_money;
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use fen_workflows::voucher::{self, PostedVoucher};
 use maud::{Markup, html};
 
@@ -152,7 +152,7 @@ fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedA
         let lines = html! { @for line in &voucher.lines { div {
             (if line.side == PostingSide::Debit { staff.debit_short } else { staff.credit_short }) " "
             @match accounts.iter().find(|(account, _)| *account == line.account) {
-                Some((_, name)) => (show::link(&format!("/console/accounts/{}", id(line.account.get())), name)),
+                Some((_, name)) => (show::link(&format!("/console/accounts/{}", format_id(line.account.get())), name)),
                 None => (show::account(line.account)),
             }
             " " (show::money(voucher.ledger, line.amount))
@@ -163,7 +163,7 @@ fn posted_table(session: &Session, vouchers: &[PostedVoucher], accounts: &NamedA
             let button = html! { button.grave { (staff.reverse_confirm) } };
             layout::confirmation(
                 staff.reverse,
-                &layout::form(session, &format!("{PATH}/{}/reverse", id(voucher.id)), &button),
+                &layout::form(session, &format!("{PATH}/{}/reverse", format_id(voucher.id)), &button),
             )
         } else {
             html! {}

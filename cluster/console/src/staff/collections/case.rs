@@ -20,7 +20,7 @@ use fen_customers::{ContactNote, CustomerDetails, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::shown::{currency, money};
 use fen_workflows::collections;
-use fen_workflows::formatting::{format_input, id};
+use fen_workflows::formatting::{format_id, format_input};
 use maud::{Markup, html};
 
 /// The actions on a case.
@@ -62,7 +62,7 @@ impl CaseForm {
 
 async fn load(session: &Session, loan_param: &str) -> Result<CollectionCase, Error> {
     let loan = path_id(loan_param)?;
-    let found = session.query(move |books| collections::case(books, loan)).await?;
+    let found = session.query(move |books| collections::find_collection_case(books, loan)).await?;
     found.ok_or_else(|| Error::not_found(fill!(session.messages().staff.no_loan, loan = loan_param)))
 }
 
@@ -70,7 +70,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     let (staff, people, strings) =
         (&session.messages().staff, &session.messages().people, &session.messages().collections);
     let case = load(&session, &loan_param).await?;
-    let (customer, loan) = (collections::customer_of(&case), id(case.loan_id.0));
+    let (customer, loan) = (collections::customer_of(&case), format_id(case.loan_id.0));
     let found = session.query_customers(move |file| file.details(customer)).await;
     let missing = found.as_ref().err().map(show::unavailable_section);
     let details = found.ok().flatten().flatten().unwrap_or_default();
@@ -164,7 +164,7 @@ fn form(session: &Session, case: &CollectionCase, kind: CaseForm, input: FormInp
             (input.optional(strings.branch, "branch", FieldKind::Text, &case.branch))
         },
     };
-    let action = format!("/console/collections/{}/{}", id(case.loan_id.0), kind.name());
+    let action = format!("/console/collections/{}/{}", format_id(case.loan_id.0), kind.name());
     layout::form(session, &action, &html! { (fields) button { (kind.title(strings)) } })
 }
 
@@ -175,7 +175,7 @@ pub(super) async fn submit(
     let (session, strings) = (&posted.session, &posted.session.messages().collections);
     let kind = CaseForm::ALL.into_iter().find(|kind| kind.name() == name).ok_or_else(Error::no_page)?;
     let case = load(session, &loan_param).await?;
-    let back = format!("/console/collections/{}", id(case.loan_id.0));
+    let back = format!("/console/collections/{}", format_id(case.loan_id.0));
     // An assignment has no id, so an old form would undo a later assignment.
     if kind == CaseForm::Assign
         && let Some(page) = posted.already_processed(&back)?
@@ -223,7 +223,7 @@ async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult
     run_action(&posted.session, move |books| {
         let minor = forms::amount(&amount, "amount", case.ledger)?;
         let day = forms::required_day(&due_on, "due_on")?;
-        let outcome = check_outcome(collections::promise(books, &case, form, minor, day)?)?;
+        let outcome = check_outcome(collections::record_payment_promise(books, &case, form, minor, day)?)?;
         let strings = &MessageCatalog::current().collections;
         Ok(confirmation_message(
             &outcome,
@@ -236,7 +236,7 @@ async fn record_promise(posted: &PostedForm, case: CollectionCase) -> FormResult
 async fn assign(posted: &PostedForm, case: CollectionCase) -> FormResult {
     let (officer, branch) = (posted.text("officer").to_owned(), posted.text("branch").to_owned());
     let result = run_action(&posted.session, move |books| {
-        check_outcome(collections::assign(books, &case, Some(&officer), Some(&branch))?)?;
+        check_outcome(collections::assign_loan_officer(books, &case, Some(&officer), Some(&branch))?)?;
         Ok(MessageCatalog::current().collections.assigned.to_owned())
     })
     .await?;

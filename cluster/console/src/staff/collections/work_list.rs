@@ -12,12 +12,12 @@ use crate::staff::loan_filter::{self, address};
 use crate::staff::show::{self, PageQuery, query_param};
 use axum::response::IntoResponse;
 use fen_access::Operation;
-use fen_book::collections::WorkOrder;
+use fen_book::collections::WorkListSortOrder;
 use fen_customers::{CustomerDetails, DetailField};
-use fen_json::collections::{CollectionCase, DuesQuery, WorkList, WorkListQuery};
+use fen_json::collections::{CollectionCase, LoansDueSoonQuery, WorkList, WorkListQuery};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::collections;
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use futures_util::future::join_all;
 use maud::{Markup, html};
 
@@ -46,15 +46,18 @@ async fn load(session: &Session, query: &PageQuery) -> Result<WorkList, Error> {
         .map_err(|_| Error::bad_request(session.messages().errors.cursor))?;
     if shows_dues(query) {
         let days = query_param(query, "days").parse().unwrap_or(DAYS_AHEAD[0]);
-        let request = DuesQuery { filter, days, limit: PAGE_LOANS, after };
-        return session.query(move |books| collections::dues(books, request)).await;
+        let request = LoansDueSoonQuery { filter, days, limit: PAGE_LOANS, after };
+        return session.query(move |books| collections::loans_due_soon(books, request)).await;
     }
     let range = RANGES.into_iter().find(|(name, _, _)| *name == query_param(query, "range"));
     let (_, days_min, days_max) = range.unwrap_or(("", 1, None));
-    let sort =
-        if query_param(query, "sort") == "amount" { WorkOrder::Amount } else { WorkOrder::DaysPastDue };
+    let sort = if query_param(query, "sort") == "amount" {
+        WorkListSortOrder::Amount
+    } else {
+        WorkListSortOrder::DaysPastDue
+    };
     let request = WorkListQuery { filter, days_min, days_max, amount_min: 0, sort, limit: PAGE_LOANS, after };
-    session.query(move |books| collections::work_list(books, request)).await
+    session.query(move |books| collections::overdue_loans(books, request)).await
 }
 
 pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
@@ -134,7 +137,7 @@ fn table(session: &Session, list: &WorkList, contacts: &[CustomerDetails], is_du
     ];
     let is_selectable = !is_dues && session.may(Operation::Remind.permission());
     let row = |(case, contact): (&CollectionCase, &CustomerDetails)| {
-        let (loan, phone) = (id(case.loan_id.0), contact.get(DetailField::Phone));
+        let (loan, phone) = (format_id(case.loan_id.0), contact.get(DetailField::Phone));
         let numbered = format!("{} {}", staff.customer, collections::customer_of(case));
         let name = Some(contact.get(DetailField::Name)).filter(|name| !name.is_empty()).unwrap_or(&numbered);
         let amount = if is_dues { case.next_due } else { case.overdue };
@@ -169,7 +172,7 @@ fn follow_up(session: &Session, case: &CollectionCase) -> Markup {
         @if let Some(day) = &case.reminded_on {
             @let text = fill!(strings.reminded_on, day = day.0);
             div { small {
-                @if case.overdue.0 > 0 { (show::link(&format!("/console/loans/{}/reminder.pdf", id(case.loan_id.0)), &text)) } @else { (text) }
+                @if case.overdue.0 > 0 { (show::link(&format!("/console/loans/{}/reminder.pdf", format_id(case.loan_id.0)), &text)) } @else { (text) }
             } }
         }
     }
@@ -187,9 +190,9 @@ pub(super) async fn remind(posted: PostedForm) -> PageResult {
         run_action(session, move |books| {
             let mut cases = Vec::new();
             for loan in loans {
-                cases.extend(collections::case(books, loan)?);
+                cases.extend(collections::find_collection_case(books, loan)?);
             }
-            let outcomes = collections::remind(books, &cases)?.into_iter().map(check_outcome);
+            let outcomes = collections::record_reminders(books, &cases)?.into_iter().map(check_outcome);
             let (done, failed): (Vec<_>, Vec<_>) = outcomes.partition(Result::is_ok);
             Ok((done.len(), failed.into_iter().filter_map(Result::err).collect::<Vec<FormError>>()))
         })

@@ -5,10 +5,10 @@ use crate::layout::{self, Severity, TableColumn, items, table};
 use crate::session::Session;
 use fen_payments::reason::ItemError;
 use fen_payments::repeats::{Duplicate, NewPayment};
-use fen_payments::values::{currency_code, money};
+use fen_payments::values::{currency_code, format_money};
 use fen_terms::Day;
 use fen_terms::shown::{count, decimal};
-use fen_workflows::files::Check;
+use fen_workflows::files::FileCheckResult;
 use maud::{Markup, html};
 
 /// The parameters with which the file is submitted.
@@ -20,7 +20,7 @@ pub(super) struct SubmitParameters<'a> {
 
 pub(super) fn page(
     session: &Session,
-    check: &Check,
+    check: &FileCheckResult,
     parameters: &SubmitParameters<'_>,
     payee_check: &Markup,
 ) -> Markup {
@@ -60,7 +60,7 @@ pub(super) fn page(
 }
 
 /// Renders warnings about behaviour that the user may not expect.
-fn notes(strings: &Staff, check: &Check) -> Markup {
+fn notes(strings: &Staff, check: &FileCheckResult) -> Markup {
     let (inspection, file) = (&check.inspection, &check.inspection.file);
     let mut notes: Vec<String> = Vec::new();
     if let Some(state) = check.existing_state {
@@ -113,7 +113,7 @@ fn errors(strings: &Staff, total: u64, title: Template, listed: &[(u64, String, 
     }
 }
 
-fn repeats(strings: &Staff, check: &Check) -> Markup {
+fn repeats(strings: &Staff, check: &FileCheckResult) -> Markup {
     if check.repeats.count == 0 {
         return html! {};
     }
@@ -127,7 +127,7 @@ fn repeats(strings: &Staff, check: &Check) -> Markup {
         vec![
             html! { (repeat.position) },
             html! { (repeat.id) },
-            html! { (money(repeat.amount, repeat.ledger)) " " (currency_code(repeat.ledger)) },
+            html! { (format_money(repeat.amount, repeat.ledger)) " " (currency_code(repeat.ledger)) },
             html! { (repeat.earlier_message_id) },
         ]
     };
@@ -135,7 +135,7 @@ fn repeats(strings: &Staff, check: &Check) -> Markup {
         vec![
             html! { (new.position) },
             html! { (new.id) },
-            html! { (money(new.amount, new.ledger)) " " (currency_code(new.ledger)) },
+            html! { (format_money(new.amount, new.ledger)) " " (currency_code(new.ledger)) },
         ]
     };
     html! {
@@ -148,7 +148,7 @@ fn repeats(strings: &Staff, check: &Check) -> Markup {
     }
 }
 
-fn form(session: &Session, check: &Check, parameters: &SubmitParameters<'_>) -> Markup {
+fn form(session: &Session, check: &FileCheckResult, parameters: &SubmitParameters<'_>) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {
         input type="hidden" name="upload" value=(parameters.upload);

@@ -5,7 +5,7 @@ use crate::layout::{self, Severity, TableColumn};
 use crate::session::Session;
 use crate::staff::show;
 use fen_book::AccountId;
-use fen_payments::values::{currency_code, money};
+use fen_payments::values::{currency_code, format_money};
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{FileParties, PartyTotal};
 use maud::{Markup, html};
@@ -38,7 +38,7 @@ fn totals(session: &Session, totals: &[PartyTotal]) -> Markup {
         vec![
             show::account(AccountId::new(total.account)),
             html! { (count(total.items)) },
-            html! { (decimal(&money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
+            html! { (decimal(&format_money(total.amount, total.ledger))) " " (currency_code(total.ledger)) },
         ]
     };
     let omitted = u64::try_from(totals.len().saturating_sub(ROWS_MAX)).unwrap_or(u64::MAX);

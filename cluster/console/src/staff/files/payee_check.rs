@@ -36,7 +36,8 @@ fn differences(
     file: &dyn CustomerFile,
     payees: NamedPayees,
 ) -> Result<Vec<(AccountId, String)>, ConnectionError> {
-    let holders: Vec<u64> = payees.iter().map(|(account, _)| customer::of(account.get())).collect();
+    let holders: Vec<u64> =
+        payees.iter().map(|(account, _)| customer::customer_number(account.get())).collect();
     let (names, mut found) = (file.names(&holders)?, Vec::new());
     for ((account, name), holder) in payees.into_iter().zip(holders) {
         if found.len() == ROWS_MAX || names.get(&holder).is_none_or(|known| is_same_name(known, &name)) {

@@ -19,8 +19,8 @@ use fen_book::AccountId;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceStatus};
 use fen_connection::Connection;
-use fen_workflows::formatting::id;
-use fen_workflows::order::agree;
+use fen_workflows::formatting::format_id;
+use fen_workflows::order::change_agreement;
 use maud::{Markup, html};
 
 /// The fields that can identify a form's subject.
@@ -183,13 +183,13 @@ pub(in crate::staff) fn cover_policy_form(session: &Session, product: &str) -> M
 fn result_page(command: MicrofinanceForm, account: u128, loan: u128, product: u128) -> String {
     match command {
         MicrofinanceForm::Disburse if loan == 0 => {
-            format!("/console/customers/{}", fen_workflows::customer::of(account))
+            format!("/console/customers/{}", fen_workflows::customer::customer_number(account))
         }
         MicrofinanceForm::Disburse | MicrofinanceForm::Repay | MicrofinanceForm::WriteOff => {
-            format!("/console/loans/{}", id(loan))
+            format!("/console/loans/{}", format_id(loan))
         }
         MicrofinanceForm::PutCollateral | MicrofinanceForm::SetGroup => {
-            format!("/console/accounts/{}/security", id(account))
+            format!("/console/accounts/{}/security", format_id(account))
         }
         MicrofinanceForm::SetCoverPolicy => format!("/console/products/{product}"),
         MicrofinanceForm::AddGuarantee
@@ -198,7 +198,7 @@ fn result_page(command: MicrofinanceForm, account: u128, loan: u128, product: u1
         | MicrofinanceForm::PledgeCollateral
         | MicrofinanceForm::ReleaseCollateral
         | MicrofinanceForm::SecureByGroup
-        | MicrofinanceForm::CallGroup => format!("/console/loans/{}/security", id(loan)),
+        | MicrofinanceForm::CallGroup => format!("/console/loans/{}/security", format_id(loan)),
     }
 }
 
@@ -229,7 +229,7 @@ fn send(
     }
     let action = submission.action(command)?;
     let loan = action.loan_id().unwrap_or_default();
-    let outcome = agree(books, account, None, AgreementAction::Microfinance(action))?;
+    let outcome = change_agreement(books, account, None, AgreementAction::Microfinance(action))?;
     if let Some(status) =
         MicrofinanceStatus::ALL.iter().copied().find(|status| status.name() == outcome.status)
     {

@@ -5,10 +5,10 @@ use crate::i18n::MessageCatalog;
 use crate::staff::forms::{self, ActionError, FormError};
 use crate::staff::show;
 use fen_access::Operation;
-use fen_book::microfinance::{CollateralKind, CoverPolicy, MicrofinanceAction, TakingsTerms};
+use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{AccountId, Amount};
 use fen_terms::Percent;
-use fen_workflows::formatting::grouped_amount;
+use fen_workflows::formatting::parse_grouped_amount;
 use fen_workflows::input;
 use fen_workflows::order::numbers_in_slot;
 use std::collections::BTreeMap;
@@ -81,7 +81,7 @@ impl SubmittedFields {
     /// Parses an amount. An empty field is zero, which the ledger rejects where an amount is required.
     fn amount(&self, field: &str) -> Result<Amount, FormError> {
         let text = self.text(field);
-        let minor = if text.is_empty() { Some(0) } else { grouped_amount(text, self.ledger) };
+        let minor = if text.is_empty() { Some(0) } else { parse_grouped_amount(text, self.ledger) };
         minor.map_or_else(|| forms::amount(text, field, self.ledger), Ok).map(Amount::new)
     }
 
@@ -162,7 +162,7 @@ impl SubmittedFields {
             MicrofinanceForm::CallGroup => Action::CallGroup { id, loan_id: loan()? },
             MicrofinanceForm::SetCoverPolicy => {
                 let (guarantee, collateral) = (self.percent("guarantee")?, self.percent("collateral")?);
-                let policy = CoverPolicy { guarantee, collateral, group: self.percent("group")? };
+                let policy = ProvisionCoverPolicy { guarantee, collateral, group: self.percent("group")? };
                 Action::SetCoverPolicy { product_id: self.number("product_id")?, policy }
             }
         })

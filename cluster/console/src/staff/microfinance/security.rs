@@ -14,9 +14,9 @@ use axum::response::IntoResponse;
 use fen_book::AccountId;
 use fen_connection::report_query;
 use fen_json::microfinance::{CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse};
-use fen_json::responses::{Id, Minor};
+use fen_json::responses::{Id, MinorUnits};
 use fen_terms::shown::{currency, decimal, money};
-use fen_workflows::formatting::id;
+use fen_workflows::formatting::format_id;
 use maud::{Markup, html};
 
 fn account_of(account: Id) -> Markup {
@@ -24,7 +24,7 @@ fn account_of(account: Id) -> Markup {
 }
 
 fn register_link(account: Id, label: &str) -> Markup {
-    show::link(&format!("/console/accounts/{}/security", id(account.0)), label)
+    show::link(&format!("/console/accounts/{}/security", format_id(account.0)), label)
 }
 
 pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) -> PageResult {
@@ -36,7 +36,7 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         .pop()
         .flatten();
     let security = found.ok_or_else(|| Error::not_found(fill!(staff.no_loan, loan = loan_param)))?;
-    let amount = |sum: Minor| html! { (money(security.ledger, sum.0)) };
+    let amount = |sum: MinorUnits| html! { (money(security.ledger, sum.0)) };
     let metrics = [
         (
             strings.cover_ratio,
@@ -72,11 +72,11 @@ pub(super) async fn loan_page(session: Session, Path(loan_param): Path<String>) 
         h2 { (strings.collateral) }
         (pledges(&session, &security))
     };
-    Ok(layout::page(&session, &fill!(strings.security_of, loan = id(loan)), &body).into_response())
+    Ok(layout::page(&session, &fill!(strings.security_of, loan = format_id(loan)), &body).into_response())
 }
 
 fn subject(security: &LoanSecurityResponse) -> Vec<(&'static str, String)> {
-    vec![("account_id", id(security.account_id.0)), ("loan_id", id(security.loan_id.0))]
+    vec![("account_id", format_id(security.account_id.0)), ("loan_id", format_id(security.loan_id.0))]
 }
 
 fn guarantors(session: &Session, security: &LoanSecurityResponse) -> Markup {
@@ -90,7 +90,7 @@ fn guarantors(session: &Session, security: &LoanSecurityResponse) -> Markup {
     ];
     let row = |guarantee: &GuaranteeResponse| {
         let mut subject = subject(security);
-        subject.push(("guarantor_account_id", id(guarantee.guarantor_account_id.0)));
+        subject.push(("guarantor_account_id", format_id(guarantee.guarantor_account_id.0)));
         let mut cells = vec![account_of(guarantee.guarantor_account_id)];
         cells.extend(
             [guarantee.amount, guarantee.held, guarantee.called]
@@ -117,11 +117,11 @@ fn pledges(session: &Session, security: &LoanSecurityResponse) -> Markup {
     let row = |pledge: &PledgeResponse| {
         let mut subject = subject(security);
         subject.extend([
-            ("owner_account_id", id(pledge.owner_account_id.0)),
-            ("collateral_id", id(pledge.collateral_id.0)),
+            ("owner_account_id", format_id(pledge.owner_account_id.0)),
+            ("collateral_id", format_id(pledge.collateral_id.0)),
         ]);
         vec![
-            register_link(pledge.owner_account_id, &id(pledge.collateral_id.0)),
+            register_link(pledge.owner_account_id, &format_id(pledge.collateral_id.0)),
             account_of(pledge.owner_account_id),
             html! { (money(security.ledger, pledge.amount.0)) },
             html! { (money(security.ledger, pledge.cover.0)) },
@@ -154,7 +154,7 @@ pub(super) async fn account_page(session: Session, Path(account_param): Path<Str
             [guarantee.amount, guarantee.held, guarantee.called].map(|sum| html! { (money(ledger, sum.0)) });
         [show::loan(guarantee.loan_id.0)].into_iter().chain(sums).collect()
     });
-    let subject = [("account_id", id(account.get())), ("members", others.join(", "))];
+    let subject = [("account_id", format_id(account.get())), ("members", others.join(", "))];
     let body = html! {
         p { (staff.account) " " (show::account(account)) " · " (currency(ledger)) }
         (layout::content(&html! {
@@ -186,7 +186,7 @@ fn register(session: &Session, ledger: u32, collateral: &[CollateralResponse]) -
     ];
     let row = |item: &CollateralResponse| {
         vec![
-            html! { (id(item.collateral_id.0)) },
+            html! { (format_id(item.collateral_id.0)) },
             html! { (collateral_kind(&item.kind)) },
             html! { (money(ledger, item.value.0)) },
             html! { span.bad-word[item.pledged > item.value] { (money(ledger, item.pledged.0)) } },

@@ -9,9 +9,9 @@ use crate::session::Session;
 use crate::staff::show;
 use fen_book::{Account, AccountId};
 use fen_json::microfinance::TakingsLoanResponse;
-use fen_json::responses::Minor;
+use fen_json::responses::MinorUnits;
 use fen_terms::shown::{currency, decimal, money};
-use fen_workflows::formatting::{id, ratio};
+use fen_workflows::formatting::{format_id, format_percentage};
 use fen_workflows::takings;
 use maud::{Markup, html};
 
@@ -21,8 +21,8 @@ fn status(loan: &TakingsLoanResponse) -> Markup {
 
 pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanResponse) -> Markup {
     let (staff, strings) = (&session.messages().staff, &session.messages().servicing);
-    let amount = |sum: Minor| html! { (money(loan.ledger, sum.0)) };
-    let unless_zero = |sum: Minor| html! { @if sum.0 != 0 { (amount(sum)) } };
+    let amount = |sum: MinorUnits| html! { (money(loan.ledger, sum.0)) };
+    let unless_zero = |sum: MinorUnits| html! { @if sum.0 != 0 { (amount(sum)) } };
     let percent = |value: Option<&str>| html! { @if let Some(value) = value { (decimal(value)) " %" } };
     let total = loan.amount.0 + loan.fee.0;
     let mut metrics = vec![
@@ -30,7 +30,7 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         (staff.past_due, html! { span.bad-word[loan.overdue.0 > 0] { (amount(loan.overdue)) } }),
         (
             staff.paid_so_far,
-            html! { (amount(loan.repaid)) " " small { (ratio(loan.repaid.0, total)) } (meter(Tone::Neutral, loan.repaid.0, total)) },
+            html! { (amount(loan.repaid)) " " small { (format_percentage(loan.repaid.0, total)) } (meter(Tone::Neutral, loan.repaid.0, total)) },
         ),
     ];
     if let Some(day) = loan.next_due_on {
@@ -62,7 +62,7 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         "written_off" => &[MicrofinanceForm::Repay],
         _ => &[],
     };
-    let subject = [("account_id", id(loan.account_id.0)), ("loan_id", id(loan.id.0))];
+    let subject = [("account_id", format_id(loan.account_id.0)), ("loan_id", format_id(loan.id.0))];
     let body = html! {
         p.badges {
             (status(loan)) " "
@@ -74,13 +74,13 @@ pub(in crate::staff) fn takings_page(session: &Session, loan: &TakingsLoanRespon
         (layout::content(&html! {
             (offered(session, commands, &subject, &[]))
             @if loan.state == "active" {
-                a href=(format!("/console/collections/{}", id(loan.id.0))) { (session.messages().collections.open_case) }
+                a href=(format!("/console/collections/{}", format_id(loan.id.0))) { (session.messages().collections.open_case) }
             }
-            a href=(format!("/console/loans/{}/security", id(loan.id.0))) { (strings.security) }
-            a href=(format!("/console/accounts/{}", id(loan.account_id.0))) { (strings.sales_and_repayments) }
+            a href=(format!("/console/loans/{}/security", format_id(loan.id.0))) { (strings.security) }
+            a href=(format!("/console/accounts/{}", format_id(loan.account_id.0))) { (strings.sales_and_repayments) }
         }))
     };
-    layout::page(session, &format!("{} {}", staff.loan, id(loan.id.0)), &body)
+    layout::page(session, &format!("{} {}", staff.loan, format_id(loan.id.0)), &body)
 }
 
 fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
@@ -112,7 +112,7 @@ fn loan_table(loans: &[TakingsLoanResponse]) -> Markup {
 pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Account]) -> Markup {
     let strings = &session.messages().servicing;
     let ids: Vec<AccountId> = accounts.iter().map(|account| account.id).collect();
-    let found = session.query(move |books| takings::of_accounts(books, &ids)).await;
+    let found = session.query(move |books| takings::takings_loans_of_accounts(books, &ids)).await;
     let may_lend = session.may(MicrofinanceForm::Disburse.operation().permission());
     let products = if may_lend { product_choices(session).await } else { Vec::new() };
     html! {
@@ -121,7 +121,7 @@ pub(in crate::staff) async fn customer_section(session: &Session, accounts: &[Ac
             Err(error) => (show::unavailable_section(error)),
         }
         @for account in accounts {
-            @let number = id(account.id.get());
+            @let number = format_id(account.id.get());
             @if accounts.len() > 1 { h3 { (session.messages().staff.account) " " (show::name(account.id.get())) } }
             (layout::content(&html! {
                 (offered(session, &[MicrofinanceForm::Disburse], &[("account_id", number.clone())], &products))

@@ -11,16 +11,16 @@ use crate::staff::forms::PageResult;
 use crate::staff::show;
 use crate::sum_cache::Freshness;
 use axum::response::IntoResponse;
-use fen_book::collections::{BUCKETS, GroupBy};
+use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy};
 use fen_connection::{Connection, ConnectionError};
-use fen_json::collections::{PortfolioQuality, PortfolioQuery, QualityRow};
+use fen_json::collections::{PortfolioQuality, PortfolioQualityRow, PortfolioQuery};
 use fen_ledger::reports::Portfolio;
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::collections;
-use fen_workflows::formatting::ratio;
+use fen_workflows::formatting::format_percentage;
 use maud::{Markup, html};
 
-/// The tone of each of the [`BUCKETS`].
+/// The tone of each of the [`DAYS_PAST_DUE_BUCKETS`].
 const BUCKET_TONES: [Tone; 6] =
     [Tone::Good, Tone::Careful, Tone::Serious, Tone::Serious, Tone::Bad, Tone::Bad];
 
@@ -32,8 +32,9 @@ struct Dashboard {
 }
 
 fn load(books: &dyn Connection) -> Result<Dashboard, ConnectionError> {
-    let quality =
-        |by, months| collections::quality(books, PortfolioQuery { by, months, ..PortfolioQuery::default() });
+    let quality = |by, months| {
+        collections::portfolio_quality(books, PortfolioQuery { by, months, ..PortfolioQuery::default() })
+    };
     Ok(Dashboard {
         history: quality(GroupBy::Total, CHART_MONTHS)?,
         by_product: quality(GroupBy::Product, 0)?,
@@ -77,7 +78,11 @@ fn currency_section(dashboard: &Dashboard, ledger: u32) -> Markup {
 }
 
 /// Renders today's figures, each compared with the last month-end if there is one.
-fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityRow>) -> Markup {
+fn key_figures(
+    portfolio: &Portfolio,
+    now: &PortfolioQualityRow,
+    before: Option<&PortfolioQualityRow>,
+) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let ledger = now.ledger;
     let products = || portfolio.products.iter().filter(|product| product.ledger.get() == ledger);
@@ -88,7 +93,7 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
         let sign = if difference < 0 { "−" } else { "+" };
         html! { (badge(if difference == 0 { Tone::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
     };
-    let risk = |of: fn(&QualityRow) -> Option<&str>| {
+    let risk = |of: fn(&PortfolioQualityRow) -> Option<&str>| {
         let note = before.map(|before| {
             let difference = hundredths(of(now)) - hundredths(of(before));
             let size =
@@ -99,13 +104,13 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
     };
     let growth = before.filter(|before| before.principal.0 > 0).map(|before| {
         let difference = now.principal.0 - before.principal.0;
-        change(Tone::Neutral, difference, &ratio(difference.abs(), before.principal.0))
+        change(Tone::Neutral, difference, &format_percentage(difference.abs(), before.principal.0))
     });
     let last_month = |value: String| html! { (fill!(strings.last_month, value)) };
     let last_rate = before.map(|before| last_month(percent(before.collection_percent.as_deref())));
     let last_disbursed = before.map(|before| last_month(money(ledger, before.disbursed.0)));
     let coverage = (non_performing > 0)
-        .then(|| html! { (fill!(strings.coverage, share = ratio(provisions, non_performing))) });
+        .then(|| html! { (fill!(strings.coverage, share = format_percentage(provisions, non_performing))) });
     items(&[
         (staff.principal_outstanding, noted(&money(ledger, now.principal.0), growth)),
         (strings.par_30, risk(|row| row.par_30_percent.as_deref())),
@@ -115,24 +120,27 @@ fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityR
         (strings.disbursed_in_month, noted(&money(ledger, now.disbursed.0), last_disbursed)),
         (
             staff.non_performing,
-            noted(&ratio(non_performing, now.principal.0), Some(html! { (money(ledger, non_performing)) })),
+            noted(
+                &format_percentage(non_performing, now.principal.0),
+                Some(html! { (money(ledger, non_performing)) }),
+            ),
         ),
         (staff.provisions, noted(&money(ledger, provisions), coverage)),
     ])
 }
 
-fn ageing(now: &QualityRow) -> Markup {
+fn ageing(now: &PortfolioQualityRow) -> Markup {
     let staff = &MessageCatalog::current().staff;
     let columns = [
         TableColumn::Text(staff.days_past_due_column),
         TableColumn::Number(staff.principal),
         TableColumn::Number(staff.share),
     ];
-    let rows = BUCKETS.iter().zip(BUCKET_TONES).zip(&now.ageing).map(|((name, tone), principal)| {
+    let rows = DAYS_PAST_DUE_BUCKETS.iter().zip(BUCKET_TONES).zip(&now.ageing).map(|((name, tone), principal)| {
         vec![
             badge(tone, &super::bucket_name(name)),
             html! { (money(now.ledger, principal.0)) },
-            html! { (ratio(principal.0, now.principal.0)) (meter(tone, principal.0, now.principal.0)) },
+            html! { (format_percentage(principal.0, now.principal.0)) (meter(tone, principal.0, now.principal.0)) },
         ]
     });
     table(&columns, &rows.collect::<Vec<_>>())

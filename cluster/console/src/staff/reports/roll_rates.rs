@@ -4,8 +4,8 @@ use super::{bucket_name, percent, sections};
 use crate::components::{Tone, badge};
 use crate::i18n::MessageCatalog;
 use crate::layout::{TableColumn, table};
-use fen_book::collections::{BUCKETS, GroupBy, ROLL_STATES};
-use fen_json::collections::{RollRates, RollRow};
+use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
+use fen_json::collections::{RollRateRow, RollRates};
 use fen_terms::shown::money;
 use maud::{Markup, html};
 
@@ -18,7 +18,7 @@ pub(super) fn render(by: GroupBy, rates: &RollRates) -> Markup {
 
 /// Returns whether a move is an improvement, a deterioration or neither.
 fn tone(from: &str, to: &str) -> Tone {
-    let position = |name: &str| BUCKETS.iter().position(|bucket| *bucket == name);
+    let position = |name: &str| DAYS_PAST_DUE_BUCKETS.iter().position(|bucket| *bucket == name);
     match (position(from), position(to)) {
         (Some(from), Some(to)) if to > from => Tone::Bad,
         (Some(from), Some(to)) if to < from => Tone::Good,
@@ -27,9 +27,9 @@ fn tone(from: &str, to: &str) -> Tone {
     }
 }
 
-fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
+fn matrix(ledger: u32, moves: &[&RollRateRow]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
-    let names = ROLL_STATES.map(bucket_name);
+    let names = ROLL_RATE_STATES.map(bucket_name);
     let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];
     columns.extend(names.iter().map(|name| TableColumn::Number(name)));
     let row = |from: &str| -> Vec<Markup> {
@@ -40,8 +40,8 @@ fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
         };
         let principal: i128 = outgoing().map(|row| row.principal.0).sum();
         let head = [html! { span.day { (bucket_name(from)) } }, html! { (money(ledger, principal)) }];
-        head.into_iter().chain(ROLL_STATES.iter().map(cell)).collect()
+        head.into_iter().chain(ROLL_RATE_STATES.iter().map(cell)).collect()
     };
-    let used = BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));
+    let used = DAYS_PAST_DUE_BUCKETS.into_iter().filter(|from| moves.iter().any(|row| row.from == *from));
     table(&columns, &used.map(row).collect::<Vec<_>>())
 }

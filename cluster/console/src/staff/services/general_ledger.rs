@@ -5,7 +5,7 @@ use fen_accounting::named::{self, FinancialStatement, NamedLine, Section};
 use fen_accounting::{AccountingError, Chart, journal};
 use fen_connection::ErrorCode;
 use fen_terms::Day;
-use fen_workflows::order::OrderError;
+use fen_workflows::order::CommandError;
 use fen_workflows::voucher::{self, PostedVoucher};
 use serde_json::{Value, json};
 
@@ -15,11 +15,11 @@ pub use fen_accounting::voucher::{Voucher, VoucherLine};
 /// The chart of accounts, in the files directory.
 const CHART_FILE: &str = "chart.toml";
 
-fn order_error(error: OrderError) -> ServiceError {
+fn order_error(error: CommandError) -> ServiceError {
     match error {
-        OrderError::Books(error) => error.into(),
-        OrderError::Field { .. } => ServiceError::invalid(error.to_string()),
-        OrderError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
+        CommandError::Books(error) => error.into(),
+        CommandError::Field { .. } => ServiceError::invalid(error.to_string()),
+        CommandError::InvalidResponse(message) => ServiceError { code: ErrorCode::Unavailable, message },
     }
 }
 

@@ -12,7 +12,7 @@ use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps::{self, Disposition, LegDecision, LegEnd, kind};
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_api::records;
@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::io;
 use zerocopy::{FromBytes as _, IntoBytes as _};
 
-const BALANCING: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
+const BALANCING_FLAGS: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
 
 /// A cross-shard transfer whose side on the recovered shard was repeated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -56,14 +56,14 @@ pub(super) fn directory_updates(group: u32, earlier: &Directory, now: &Directory
     let mut commands = Vec::new();
     if shard.behaviour > before.behaviour {
         commands.push(PackedCommand {
-            kind: kind::BEHAVE,
+            kind: kind::ACTIVATE_BEHAVIOUR,
             body: Bytes::copy_from_slice(&shard.behaviour.to_le_bytes()),
         });
     }
     let mut since = before.grants;
-    while let Some(update) = now.access.update(since).filter(|_| since < shard.grants) {
+    while let Some(update) = now.access.next_shard_update(since).filter(|_| since < shard.grants) {
         let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
-        commands.push(PackedCommand { kind: kind::GRANTS, body });
+        commands.push(PackedCommand { kind: kind::REPLACE_GRANTS, body });
         since = update.version;
     }
     let products = now.products.iter().take(shard.shelved).skip(before.shelved);
@@ -80,7 +80,7 @@ pub(super) fn directory_updates(group: u32, earlier: &Directory, now: &Directory
 
 /// Finds the commands that reconcile the ledger that `open` returns, or the reason why there are none. The shard
 /// must serve the suspense accounts.
-pub(super) fn plan(
+pub(super) fn plan_reconciliation(
     open: &dyn Fn() -> io::Result<ShardLedger>,
     updates: &[PackedCommand],
     steps: &[ObservedStep],
@@ -150,7 +150,7 @@ fn unexpected(step: &str, id: TransferId) -> io::Error {
 
 /// Returns a transfer with a fixed amount.
 fn with_amount(transfer: &Transfer, amount: Amount) -> Transfer {
-    Transfer { amount, flags: transfer.flags.without(BALANCING), ..*transfer }
+    Transfer { amount, flags: transfer.flags.without(BALANCING_FLAGS), ..*transfer }
 }
 
 fn as_requested(transfer: &Transfer) -> Transfer {
@@ -181,28 +181,38 @@ impl ReconciliationAttempt<'_> {
 
     fn repeat(&mut self, step: &ObservedStep) -> io::Result<()> {
         match *step {
-            ObservedStep::Received { pair, transfer, amount } => self.receive(pair, &transfer, amount),
+            ObservedStep::Received { pair, transfer, amount } => {
+                self.repeat_incoming_transfer(pair, &transfer, amount)
+            }
             ObservedStep::EndedLeg { pair, end } => {
-                let results =
-                    records::unpack_results(&self.apply(kind::END, steps::encode_step(pair, &[end]))?);
+                let results = records::unpack_results(
+                    &self.apply(kind::END_LEG_ON_TARGET, steps::encode_step(pair, &[end]))?,
+                );
                 let status = results.and_then(|results| Status::from_number(results.first()?.status));
                 // The void of a leg that was never accepted has nothing to undo.
                 let is_done = matches!(status, Some(Status::Created | Status::Exists)) || !end.posts();
                 if is_done || self.is_rejected(end.id) { Ok(()) } else { Err(unexpected("end", end.id)) }
             }
-            ObservedStep::Sent { target, transfer, amount } => self.send(target, &transfer, amount),
+            ObservedStep::Sent { target, transfer, amount } => {
+                self.repeat_outgoing_transfer(target, &transfer, amount)
+            }
             ObservedStep::Ended(end) => self.end_reservation(end),
         }
     }
 
-    fn receive(&mut self, pair: (u32, u32), transfer: &Transfer, amount: Option<Amount>) -> io::Result<()> {
+    fn repeat_incoming_transfer(
+        &mut self,
+        pair: (u32, u32),
+        transfer: &Transfer,
+        amount: Option<Amount>,
+    ) -> io::Result<()> {
         let has_one_record = transfer.flags.contains(TransferFlags::TO_OTHER_SHARD);
         if self.has_record(if has_one_record { transfer.id } else { step_id(transfer.id, Step::Leg) })? {
             return Ok(());
         }
         let Some(amount) = amount else {
             // The sender will repeat this step and get the same decision.
-            return self.apply(kind::IN, steps::encode_step(pair, &[*transfer])).map(drop);
+            return self.apply(kind::APPLY_LEG_ON_TARGET, steps::encode_step(pair, &[*transfer])).map(drop);
         };
         let (requested, suspense) =
             (with_amount(transfer, amount), self.substitutes.get(&transfer.id).copied());
@@ -211,8 +221,10 @@ impl ReconciliationAttempt<'_> {
             flags: requested.flags.without(TransferFlags::CLOSING_CREDIT),
             ..requested
         });
-        let decision =
-            LegDecision::read_from_bytes(&self.apply(kind::IN, steps::encode_step(pair, &[leg]))?).ok();
+        let decision = LegDecision::read_from_bytes(
+            &self.apply(kind::APPLY_LEG_ON_TARGET, steps::encode_step(pair, &[leg]))?,
+        )
+        .ok();
         let status =
             decision.and_then(|decision| decision.status()).ok_or_else(|| unexpected("in", transfer.id))?;
         self.record(
@@ -222,7 +234,12 @@ impl ReconciliationAttempt<'_> {
         Ok(())
     }
 
-    fn send(&mut self, target: u32, transfer: &Transfer, amount: Amount) -> io::Result<()> {
+    fn repeat_outgoing_transfer(
+        &mut self,
+        target: u32,
+        transfer: &Transfer,
+        amount: Amount,
+    ) -> io::Result<()> {
         if self.has_record(transfer.id)? || self.books.cross_shard_transfers().get(transfer.id).is_some() {
             return Ok(());
         }
@@ -235,24 +252,26 @@ impl ReconciliationAttempt<'_> {
             flags: requested.flags.without(TransferFlags::CLOSING_DEBIT),
             ..requested
         });
-        let response = self
-            .apply(kind::OUT, Bytes::copy_from_slice(steps::mark_cross_shard(&event, target).as_bytes()))?;
-        let result = steps::results(&response).and_then(|results| results.first().copied());
+        let response = self.apply(
+            kind::RESERVE_ON_SOURCE,
+            Bytes::copy_from_slice(steps::mark_cross_shard(&event, target).as_bytes()),
+        )?;
+        let result = steps::decode_step_results(&response).and_then(|results| results.first().copied());
         let (result, disposition) = result.ok_or_else(|| unexpected("out", transfer.id))?;
         let status = Status::from_number(result.status).ok_or_else(|| unexpected("out", transfer.id))?;
         if status == Status::Created {
             if disposition != Disposition::InFlight {
                 return Err(unexpected("out", transfer.id));
             }
-            self.decide(transfer.id, amount)?;
+            self.apply_accepted_decision(transfer.id, amount)?;
         }
         self.record(RecoveredTransfer { transfer: requested, is_outgoing: true, suspense }, status);
         Ok(())
     }
 
-    fn decide(&mut self, id: TransferId, amount: Amount) -> io::Result<()> {
+    fn apply_accepted_decision(&mut self, id: TransferId, amount: Amount) -> io::Result<()> {
         let decision = LegDecision::new(id, Status::Created, amount);
-        self.apply(kind::DECIDE, Bytes::copy_from_slice(decision.as_bytes())).map(drop)
+        self.apply(kind::DECIDE_ON_SOURCE, Bytes::copy_from_slice(decision.as_bytes())).map(drop)
     }
 
     /// Posts or voids a reservation under a derived id, because the client's own id was lost.
@@ -260,9 +279,9 @@ impl ReconciliationAttempt<'_> {
         let open = self.books.cross_shard_transfers().get(end.id).copied();
         let Some(open) = open.filter(CrossShardTransfer::is_reservation) else { return Ok(()) };
         match open.stage() {
-            Stage::Out => self.decide(end.id, open.transfer.amount)?,
-            Stage::Reserved => {}
-            Stage::Posting | Stage::Voiding => return Ok(()),
+            CrossShardStage::Out => self.apply_accepted_decision(end.id, open.transfer.amount)?,
+            CrossShardStage::Reserved => {}
+            CrossShardStage::Posting | CrossShardStage::Voiding => return Ok(()),
         }
         let flags = if end.posts() {
             TransferFlags::POST_PENDING_TRANSFER
@@ -276,8 +295,8 @@ impl ReconciliationAttempt<'_> {
             flags,
             ..Transfer::default()
         };
-        self.apply(kind::OUT, Bytes::copy_from_slice(event.as_bytes()))?;
-        let expected = if end.posts() { Stage::Posting } else { Stage::Voiding };
+        self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(event.as_bytes()))?;
+        let expected = if end.posts() { CrossShardStage::Posting } else { CrossShardStage::Voiding };
         if self.books.cross_shard_transfers().get(end.id).map(CrossShardTransfer::stage) != Some(expected) {
             return Err(unexpected("post or void", end.id));
         }

@@ -14,7 +14,7 @@ use crate::entry_batch::{self, PackedCommand};
 use crate::shard::ShardMachine;
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, kind};
-use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::{Home, home};
 use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
 use fen_raft::{EntryBatch, GroupId, LogPosition, Recipient, StateMachine as _};
@@ -83,10 +83,10 @@ impl<'a> StepCollector<'a> {
         let responses = entry_batch::split_responses(machine.apply(position, batch, Recipient::Client)?.0);
         for (command, response) in commands.iter().zip(responses.unwrap_or_default()) {
             let body = command.body.get(steps::HEADER_BYTES..).unwrap_or_default();
-            if command.kind == kind::END {
+            if command.kind == kind::END_LEG_ON_TARGET {
                 self.steps
                     .extend(records::<LegEnd>(body).into_iter().map(|end| (time, ObservedStep::Ended(end))));
-            } else if [kind::IN, kind::ABANDON].contains(&command.kind) {
+            } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
                 let (source, target) = steps::shard_pair(&command.body);
                 for (transfer, decision) in
                     records::<Transfer>(body).into_iter().zip(records::<LegDecision>(&response))
@@ -103,15 +103,15 @@ impl<'a> StepCollector<'a> {
 
     fn add_outcomes(&mut self, books: &ShardLedger, command: &PackedCommand, time: u64) {
         let open = |id: TransferId| books.cross_shard_transfers().get(id);
-        if command.kind == kind::DECIDE {
+        if command.kind == kind::DECIDE_ON_SOURCE {
             for decision in records::<LegDecision>(&command.body).into_iter().filter(is_accepted) {
-                if let Some(open) = open(decision.id).filter(|open| open.stage() == Stage::Out) {
+                if let Some(open) = open(decision.id).filter(|open| open.stage() == CrossShardStage::Out) {
                     self.add_next_step(books, open, Some(decision.amount), time);
                 }
             }
-        } else if command.kind == kind::ENDED {
+        } else if command.kind == kind::RECORD_LEG_END_ON_SOURCE {
             for open in records::<TransferId>(&command.body).into_iter().filter_map(open) {
-                if open.stage() != Stage::Out {
+                if open.stage() != CrossShardStage::Out {
                     self.add_next_step(books, open, None, time);
                 }
             }
@@ -135,10 +135,12 @@ impl<'a> StepCollector<'a> {
     ) {
         let (pair, transfer) = ((open.source(books.number()), open.target), open.transfer);
         let step = match open.stage() {
-            Stage::Out => ObservedStep::Received { pair, transfer, amount },
-            Stage::Posting => ObservedStep::EndedLeg { pair, end: LegEnd::post(transfer.id, open.posted) },
-            Stage::Voiding => ObservedStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
-            Stage::Reserved => return,
+            CrossShardStage::Out => ObservedStep::Received { pair, transfer, amount },
+            CrossShardStage::Posting => {
+                ObservedStep::EndedLeg { pair, end: LegEnd::post(transfer.id, open.posted) }
+            }
+            CrossShardStage::Voiding => ObservedStep::EndedLeg { pair, end: LegEnd::void(transfer.id) },
+            CrossShardStage::Reserved => return,
         };
         if self.is_lost(transfer.credit_account_id, open.target) {
             self.steps.push((time, step));

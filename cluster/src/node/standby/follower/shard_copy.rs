@@ -3,14 +3,14 @@
 //! Each node of the parent copies its own replica (`server.rs`). All copies are identical, so none of these nodes is
 //! essential. A node that misses the moment receives a snapshot later.
 
-use super::{Follower, ROUND_TIMEOUT, split_into_chunks};
+use super::{ROUND_TIMEOUT, StandbyReplicator, split_into_chunks};
 use crate::directory::{DirectoryChange, SiteChange, SplitCopy};
 use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::propose::FollowedEntries;
 use fen_raft::{CommittedEntry, GroupId};
 use tokio::time::Instant;
 
-impl Follower {
+impl StandbyReplicator {
     /// Applies the parent's entries up to the copy, and has its nodes make the copy.
     pub(super) async fn start_copy(&self, copy: SplitCopy, part: &[CommittedEntry]) -> Result<(), String> {
         let (SplitCopy { parent, at, .. }, mut position) = (copy, 0);
@@ -32,7 +32,7 @@ impl Follower {
         let position = self.append(group, FollowedEntries::default()).await;
         position.map_err(|error| format!("the copy for a split is not complete yet: {error}"))?;
         let change = DirectoryChange::ReplicasReady { group };
-        let changed = self.router.change(&change, Instant::now() + ROUND_TIMEOUT).await;
+        let changed = self.router.submit_directory_change(&change, Instant::now() + ROUND_TIMEOUT).await;
         changed.map_err(|error| format!("directory: {error}"))
     }
 }

@@ -6,7 +6,7 @@
 
 use super::{CallerEntry, ShardLedger, WRONG_SHARD};
 use bytes::Bytes;
-use fen_access::shard_grants::Requesters;
+use fen_access::shard_grants::RequesterAndApprover;
 use std::io;
 use zerocopy::IntoBytes;
 
@@ -35,7 +35,7 @@ impl ShardLedger {
         if !self.serves_all_customers(number, aligned)? {
             return Ok(Bytes::from_static(WRONG_SHARD));
         }
-        let callers = Requesters::parse(&caller.name);
+        let callers = RequesterAndApprover::parse(&caller.name);
         Ok(self.check_access_of((&callers, caller.grants_version), number, aligned)?.unwrap_or_default())
     }
 }

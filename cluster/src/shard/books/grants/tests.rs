@@ -4,7 +4,7 @@
 
 use super::*;
 use crate::shard::cross_shard_transfer::table::CrossShardTable;
-use fen_access::access::{Access, AccessChange, AccessCommand, Scope};
+use fen_access::access::{AccessChange, AccessCommand, AccessControl, Scope};
 use fen_access::{Principal, Role};
 use fen_book::customer::CustomerState;
 use fen_book::receivables::order::ReceivableOrder;
@@ -39,7 +39,7 @@ fn new_ledger(behaviour: u16) -> ShardLedger {
 
 /// A set of grants and a shard ledger that receives them.
 struct GrantsFixture {
-    access: Access,
+    access: AccessControl,
     ledger: ShardLedger,
     now: u64,
     transfers: u128,
@@ -51,8 +51,12 @@ impl GrantsFixture {
     }
 
     fn with_behaviour(behaviour: u16) -> Self {
-        let mut bank =
-            Self { access: Access::default(), ledger: new_ledger(behaviour), now: SECOND, transfers: 0 };
+        let mut bank = Self {
+            access: AccessControl::default(),
+            ledger: new_ledger(behaviour),
+            now: SECOND,
+            transfers: 0,
+        };
         let account = |id| Account {
             id: AccountId::new(id),
             ledger: LedgerCode::new(156),
@@ -77,14 +81,14 @@ impl GrantsFixture {
 
     fn change_access(&mut self, change_access: AccessCommand) {
         self.access
-            .change(AccessChange::Order { order: change_access, by: None, at: 1, proposal: None })
+            .apply_change(AccessChange::Order { order: change_access, by: None, at: 1, proposal: None })
             .unwrap();
     }
 
     /// Sends all grant updates to the shard.
     fn sync_grants(&mut self) {
-        while let Some(update) = self.access.update(self.ledger.grants().version()) {
-            self.apply(kind::GRANTS, &serde_json::to_vec(&update).unwrap());
+        while let Some(update) = self.access.next_shard_update(self.ledger.grants().version()) {
+            self.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap());
         }
     }
 
@@ -116,9 +120,9 @@ impl GrantsFixture {
     }
 
     fn submit(&mut self, callers: &str, grants_version: u32, (number, body): (u16, &[u8])) -> Bytes {
-        self.apply(kind::CALLER, &CallerEntry::encode(grants_version, callers));
+        self.apply(kind::SET_CALLER, &CallerEntry::encode(grants_version, callers));
         let response = self.apply(number, body);
-        self.apply(kind::CALLER, &[]);
+        self.apply(kind::SET_CALLER, &[]);
         response
     }
 
@@ -148,7 +152,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     });
     bank.sync_grants();
     assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "grants are in audit-only mode");
-    bank.access.change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
+    bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
     assert_eq!(
         parse_rejection(&bank.pay("person/stranger", 5, 0)),
         None,
@@ -179,10 +183,12 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         3,
     );
     let hash = proposal.hash();
-    bank.access.change(AccessChange::Propose(proposal)).unwrap();
-    bank.access.change(AccessChange::Release { id: 1, hash, by: parse_principal("wu"), at: 4 }).unwrap();
+    bank.access.apply_change(AccessChange::Propose(proposal)).unwrap();
+    bank.access
+        .apply_change(AccessChange::Release { id: 1, hash, by: parse_principal("wu"), at: 4 })
+        .unwrap();
     let change = AccessChange::Order { order, by: Some(parse_principal("sun")), at: 5, proposal: Some(1) };
-    bank.access.change(change).unwrap();
+    bank.access.apply_change(change).unwrap();
     assert_eq!(
         parse_rejection(&bank.pay("person/chief", 5, 0)),
         None,
@@ -195,9 +201,9 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
     let (before, records) = (bank.ledger.digest(), bank.ledger.shard().book().tail().next_number());
-    let replayed = bank.access.update(0).unwrap();
+    let replayed = bank.access.next_shard_update(0).unwrap();
     assert!(replayed.is_last && replayed.is_closed);
-    bank.apply(kind::GRANTS, &serde_json::to_vec(&replayed).unwrap());
+    bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap());
     assert_eq!((bank.ledger.digest(), bank.ledger.shard().book().tail().next_number()), (before, records));
 }
 
@@ -210,7 +216,7 @@ fn with_limited_teller(behaviour: u16) -> GrantsFixture {
     bank.change_access(AccessCommand::Grant { principal, role: Role::Teller, scope, person });
     bank.grant("chief", Role::Teller, Scope::default());
     bank.grant("li", Role::LoanOfficer, Scope::default());
-    bank.access.change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
+    bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
     bank.sync_grants();
     bank
 }
@@ -473,7 +479,7 @@ fn limit_changes_need_currency_scope_but_state_changes_do_not() {
 #[test]
 fn book_ordered_payments_need_no_role() {
     let mut bank = GrantsFixture::open();
-    bank.access.change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
+    bank.access.apply_change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
     bank.sync_grants();
     let payment = Transfer {
         id: TransferId::new(1),
@@ -485,12 +491,12 @@ fn book_ordered_payments_need_no_role() {
         ..Transfer::default()
     };
     assert!(
-        parse_rejection(&bank.apply(kind::OUT, payment.as_bytes()))
+        parse_rejection(&bank.apply(kind::RESERVE_ON_SOURCE, payment.as_bytes()))
             .unwrap()
             .contains("the caller is not authenticated")
     );
-    let response = bank.apply(kind::OUT, steps::mark_ledger_initiated(&payment).as_bytes());
-    let (result, progress) = steps::results(&response).unwrap()[0];
+    let response = bank.apply(kind::RESERVE_ON_SOURCE, steps::mark_ledger_initiated(&payment).as_bytes());
+    let (result, progress) = steps::decode_step_results(&response).unwrap()[0];
     assert_eq!((result.status, progress), (0, steps::Disposition::Final));
     let settle = |act| AgreementOrder {
         account_id: AccountId::ZERO,
@@ -503,10 +509,16 @@ fn book_ordered_payments_need_no_role() {
 
 #[test]
 fn rejection_is_distinguishable_from_other_responses() {
-    let rejection = Rejection::Unauthenticated { operation: Operation::WriteOff };
-    let response = forbidden(&rejection);
+    let rejection = AccessDenial::Unauthenticated { operation: Operation::WriteOff };
+    let response = encode_forbidden_response(&rejection);
     assert_eq!(parse_rejection(&response), Some(rejection.to_string()));
-    for other in [&b""[..], WRONG_SHARD, &[FORBIDDEN], &[FORBIDDEN; 16], &[FORBIDDEN; 160]] {
+    for other in [
+        &b""[..],
+        WRONG_SHARD,
+        &[FORBIDDEN_RESPONSE_TAG],
+        &[FORBIDDEN_RESPONSE_TAG; 16],
+        &[FORBIDDEN_RESPONSE_TAG; 160],
+    ] {
         assert_eq!(parse_rejection(other), None, "{other:?}");
     }
     let caller = CallerEntry { grants_version: 7, name: "person/li".to_owned() };

@@ -5,7 +5,7 @@ use crate::shard::cross_shard_transfer::steps::LegDecision;
 
 fn newest_bank() -> Bank {
     let mut bank = Bank::new();
-    bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
+    bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
     bank
 }
 
@@ -20,16 +20,24 @@ fn rejection_for_a_held_id_stays_final_after_a_split() {
     let ([stays, moves], remote) = (separated_customers(), customer(99));
     for (holder, payee) in [(moves, stays), (stays, moves)] {
         let mut bank = newest_bank();
-        bank.apply(0, kind::OUT, steps::mark_cross_shard(&pay(500, holder, remote, 1), 7).as_bytes());
+        bank.apply(
+            0,
+            kind::RESERVE_ON_SOURCE,
+            steps::mark_cross_shard(&pay(500, holder, remote, 1), 7).as_bytes(),
+        );
         let incoming = Transfer { flags: TransferFlags::TO_OTHER_SHARD, ..pay(500, remote, payee, 40) };
         let deliver = |bank: &mut Bank| {
-            let response = bank.apply(bank.home(payee), kind::IN, &steps::encode_step((7, 1), &[incoming]));
-            steps::copy::<LegDecision>(&response).unwrap()[0].status()
+            let response = bank.apply(
+                bank.home_shard_index(payee),
+                kind::APPLY_LEG_ON_TARGET,
+                &steps::encode_step((7, 1), &[incoming]),
+            );
+            steps::copy_unaligned_records::<LegDecision>(&response).unwrap()[0].status()
         };
         assert_eq!(deliver(&mut bank), Some(Status::IdAlreadyFailed));
         bank.split_shard(|_| ());
         assert_eq!(deliver(&mut bank), Some(Status::IdAlreadyFailed), "the payer already has the money back");
-        assert_eq!(bank.sum(payee), [0, 0, 0, 100_000]);
+        assert_eq!(bank.sum_balances_across_shards(payee), [0, 0, 0, 100_000]);
     }
 }
 
@@ -40,5 +48,8 @@ fn split_releases_a_reservation_that_could_fill_the_clearing_account() {
     assert_eq!(bank.pay(reserve(0, pay(501, stays, moves, 1 << 127))), Status::Created);
     assert_eq!(bank.pay(reserve(0, pay(502, stays, moves, 40))), Status::Created);
     bank.split_shard(|_| ());
-    assert_eq!((bank.sum(stays)[0], bank.sum(moves)[2]), (40, 40));
+    assert_eq!(
+        (bank.sum_balances_across_shards(stays)[0], bank.sum_balances_across_shards(moves)[2]),
+        (40, 40)
+    );
 }

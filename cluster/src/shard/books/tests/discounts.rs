@@ -20,7 +20,7 @@ fn discount_is_earned_daily_after_a_split() {
         let (debtor, holder) = (find(0..CUSTOMERS, debtor_moves), find(100..200, !debtor_moves));
         let supplier = find(0..CUSTOMERS, !debtor_moves);
         let mut bank = Bank::new();
-        bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
+        bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
         let bills = Account { id: holder, ledger: CNY, code: Code::new(9), ..Account::default() };
         bank.apply(0, book_kind::CREATE_ACCOUNTS, bills.as_bytes());
         bank.loans(None, r#"{"op":"day_end","through":"2025-12-31"}"#);
@@ -35,10 +35,10 @@ fn discount_is_earned_daily_after_a_split() {
         agreement(&mut bank, &confirm);
         agreement(&mut bank, &sell);
         bank.loans(None, r#"{"op":"day_end","through":"2026-01-05"}"#);
-        assert_eq!(bank.sum(discount_income(CNY))[3], 50);
+        assert_eq!(bank.sum_balances_across_shards(discount_income(CNY))[3], 50);
         bank.split_shard(|_bank| {});
         bank.loans(None, r#"{"op":"day_end","through":"2026-01-25"}"#);
-        assert_eq!(bank.sum(discount_income(CNY))[3], 250);
+        assert_eq!(bank.sum_balances_across_shards(discount_income(CNY))[3], 250);
         let accounts =
             bank.shards.iter().flat_map(ShardLedger::accounts).filter(|account| account.code == bills.code);
         assert_eq!(accounts.map(|account| account.debits_posted.get()).sum::<u128>(), 700 + 250);

@@ -1,7 +1,7 @@
 //! **A table-driven test of every operation under every condition**, on one book, on two shards, and across a
 //! shard split.
 //!
-//! [`ACTIONS`] lists the operations that the bank supports. [`RULES`] lists the conditions that block them, with
+//! [`ACTIONS`] lists the operations that the bank supports. [`EXPECTED_STATUS_RULES`] lists the conditions that block them, with
 //! the relevant rule from the manual (`docs/accounts.md`, `receivables.md`, `loans.md`, `deposits.md`). An
 //! operation that matches no row succeeds. [`expected_changes`] gives the expected effect on all parties.
 //! None of this is recorded from a run.
@@ -12,12 +12,12 @@
 //! none (`requests`).
 
 use super::*;
-use Condition::{
+use CustomerCondition::{
     AccountClosed, AtBalanceMax, AtDayMax, AtOwedMax, AtTotalMax, Blocked, CustomerClosed, Deceased, Dormant,
     Empty, Held, MonthClosed,
 };
 use OperationKind::{Borrows, Pays, Receives, Repays, Resolves};
-use fixture::{DOLLARS, Fixture, Observation, SUM};
+use fixture::{EXCHANGE_DOLLAR_AMOUNT, Fixture, OPERATION_AMOUNT, Observation};
 
 mod backdated;
 mod bank_initiated;
@@ -157,7 +157,7 @@ acts! {
 /// Anna's state at the time of the operation. Her earlier reservations and payments were allowed when they
 /// were made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Condition {
+enum CustomerCondition {
     /// No restrictions apply.
     Unrestricted,
     /// Several days have been closed by one command.
@@ -190,9 +190,9 @@ enum Condition {
     AtTotalMax,
 }
 
-const CONDITIONS: [Condition; 16] = [
-    Condition::Unrestricted,
-    Condition::DaysClosedAtOnce,
+const CONDITIONS: [CustomerCondition; 16] = [
+    CustomerCondition::Unrestricted,
+    CustomerCondition::DaysClosedAtOnce,
     MonthClosed,
     AccountClosed,
     CustomerClosed,
@@ -201,9 +201,9 @@ const CONDITIONS: [Condition; 16] = [
     Deceased,
     Held,
     Empty,
-    Condition::Overdrawn,
+    CustomerCondition::Overdrawn,
     AtOwedMax,
-    Condition::LimitsInDollars,
+    CustomerCondition::LimitsInDollars,
     AtDayMax,
     AtBalanceMax,
     AtTotalMax,
@@ -220,9 +220,9 @@ enum Topology {
 
 /// A row of the table: the expected status and its reason.
 #[derive(Debug)]
-struct Rule {
+struct ExpectedStatusRule {
     /// The conditions to which the row applies. Empty means all.
-    when: &'static [Condition],
+    when: &'static [CustomerCondition],
     kinds: &'static [OperationKind],
     operations: &'static [CustomerAction],
     status: &'static str,
@@ -231,116 +231,136 @@ struct Rule {
     reason: &'static str,
 }
 
-type Conditions = &'static [Condition];
+type Conditions = &'static [CustomerCondition];
 
 /// Creates a row for all operations of the given kinds.
-const fn kinds(
+const fn rule_for_kinds(
     when: Conditions,
     kinds: &'static [OperationKind],
     status: &'static str,
     reason: &'static str,
-) -> Rule {
-    Rule { when, kinds, operations: &[], status, cross_shard: status, reason }
+) -> ExpectedStatusRule {
+    ExpectedStatusRule { when, kinds, operations: &[], status, cross_shard: status, reason }
 }
 
 /// Creates a row for specific operations. Such exceptions must precede the row for their kind.
-const fn only(
+const fn rule_for_actions(
     when: Conditions,
     operations: &'static [CustomerAction],
     status: &'static str,
     reason: &'static str,
-) -> Rule {
-    Rule { when, kinds: &[], operations, status, cross_shard: status, reason }
+) -> ExpectedStatusRule {
+    ExpectedStatusRule { when, kinds: &[], operations, status, cross_shard: status, reason }
 }
 
-impl Rule {
+impl ExpectedStatusRule {
     const fn cross_shard(self, status: &'static str) -> Self {
         Self { cross_shard: status, ..self }
     }
 }
 
 /// The table. The first matching row applies, and an operation that matches none succeeds.
-const RULES: &[Rule] = &[
+const EXPECTED_STATUS_RULES: &[ExpectedStatusRule] = &[
     // Payments.
-    only(
+    rule_for_actions(
         &[AccountClosed],
         &[CustomerAction::RepayAhead],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    only(&[AtOwedMax], &[CustomerAction::RepayAhead], "created", "her total debt does not change"),
-    only(
+    rule_for_actions(
+        &[AtOwedMax],
+        &[CustomerAction::RepayAhead],
+        "created",
+        "her total debt does not change",
+    ),
+    rule_for_actions(
         &[AtDayMax, AtOwedMax],
         &[CustomerAction::MoveOwn],
         "created",
         "transfers between her own accounts are exempt",
     ),
-    only(
+    rule_for_actions(
         &[CustomerClosed],
         &[CustomerAction::BuyPart],
         "customer_is_closed",
         "a closed customer cannot start anything new",
     )
     .cross_shard("exceeds_credits"),
-    kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has no funds"),
-    kinds(
+    rule_for_kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has no funds"),
+    rule_for_kinds(
         &[AccountClosed],
         &[Pays],
         "debit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(&[Dormant], &[Pays], "debit_account_is_dormant", "a dormant account can receive but not pay"),
-    kinds(
+    rule_for_kinds(
+        &[Dormant],
+        &[Pays],
+        "debit_account_is_dormant",
+        "a dormant account can receive but not pay",
+    ),
+    rule_for_kinds(
         &[Blocked, Deceased],
         &[Pays],
         "customer_may_not_pay",
         "a blocked or deceased customer can receive but not pay",
     ),
-    kinds(&[Held], &[Pays], "exceeds_holds", "held funds cannot be moved"),
-    kinds(&[AtDayMax], &[Pays], "exceeds_customer_day_max", "limits count her payments to others"),
-    kinds(
+    rule_for_kinds(&[Held], &[Pays], "exceeds_holds", "held funds cannot be moved"),
+    rule_for_kinds(&[AtDayMax], &[Pays], "exceeds_customer_day_max", "limits count her payments to others"),
+    rule_for_kinds(
         &[AtOwedMax],
         &[Pays],
         "exceeds_customer_owed_max",
         "limits count her debt on all accounts and loans",
     ),
-    kinds(
+    rule_for_kinds(
         &[AtTotalMax],
         &[Pays],
         "exceeds_total_max",
         "a spending rule covers all payments from the account",
     ),
-    only(&[AccountClosed], &[CustomerAction::OpenWithBalance], "created", "it is a different account"),
-    kinds(
+    rule_for_actions(
+        &[AccountClosed],
+        &[CustomerAction::OpenWithBalance],
+        "created",
+        "it is a different account",
+    ),
+    rule_for_kinds(
         &[AccountClosed],
         &[Receives],
         "credit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(
+    rule_for_kinds(
         &[CustomerClosed],
         &[Receives],
         "customer_is_closed",
         "a closed customer cannot receive payments either",
     ),
-    kinds(&[AtBalanceMax], &[Receives], "exceeds_customer_balance_max", "her combined balance is capped"),
+    rule_for_kinds(
+        &[AtBalanceMax],
+        &[Receives],
+        "exceeds_customer_balance_max",
+        "her combined balance is capped",
+    ),
     // Parts of receivables are a means of payment. Their holder is checked on the shard of the holder's
     // account.
-    only(
+    rule_for_actions(
         &[Dormant],
         &[CustomerAction::SellPart, CustomerAction::PassPart],
         "debit_account_is_dormant",
         "a dormant account can receive but not pay",
     )
     .cross_shard("created"),
-    only(
+    rule_for_actions(
         &[Blocked, Deceased],
         &[CustomerAction::SellPart, CustomerAction::PassPart],
         "customer_may_not_pay",
         "a customer who may not pay may not assign a receivable",
     )
     .cross_shard("created"),
-    only(
+    rule_for_actions(
         &[Held],
         &[CustomerAction::SellPart, CustomerAction::PassPart],
         "exceeds_holds",
@@ -348,150 +368,165 @@ const RULES: &[Rule] = &[
     )
     .cross_shard("created"),
     // Reservations.
-    only(
+    rule_for_actions(
         &[AccountClosed],
         &[CustomerAction::Post, CustomerAction::PostChain],
         "debit_account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
     // Reversals are not blocked by limits, rules, holds or customer states.
-    only(
+    rule_for_actions(
         &[AccountClosed],
         &[CustomerAction::TakeBackPayment, CustomerAction::TakeBackPurchase],
         "credit_account_already_closed",
         "only a closed account or insufficient funds block a reversal",
     ),
-    only(
+    rule_for_actions(
         &[AccountClosed],
         &[CustomerAction::TakeBackSale],
         "debit_account_already_closed",
         "only a closed account or insufficient funds block a reversal",
     ),
-    only(
+    rule_for_actions(
         &[Empty],
         &[CustomerAction::TakeBackSale],
         "exceeds_credits",
         "only a closed account or insufficient funds block a reversal",
     ),
-    only(
+    rule_for_actions(
         &[CustomerClosed],
         &[CustomerAction::TakeBackPayment],
         "customer_is_closed",
         "a closed customer cannot receive payments either",
     ),
     // Loans.
-    only(
+    rule_for_actions(
         &[MonthClosed],
         &[CustomerAction::LendLate, CustomerAction::RepayLate, CustomerAction::EnterLate],
         "period_is_closed",
         "nothing can be backdated into a closed month",
     ),
-    only(
+    rule_for_actions(
         &[AccountClosed],
         &[CustomerAction::OpenLine, CustomerAction::TakeBackRepayment],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(
+    rule_for_kinds(
         &[AccountClosed],
         &[Borrows, Repays],
         "account_already_closed",
         "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has no funds"),
-    only(
+    rule_for_kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has no funds"),
+    rule_for_actions(
         &[CustomerClosed, Blocked, Deceased],
         &[CustomerAction::Lend, CustomerAction::LendLate, CustomerAction::OpenLine],
         "customer_may_not_borrow",
         "a blocked, deceased or closed customer cannot borrow",
     ),
-    only(
+    rule_for_actions(
         &[AtOwedMax],
         &[CustomerAction::Lend, CustomerAction::LendLate],
         "exceeds_customer_owed_max",
         "limits count her debt on all accounts and loans",
     ),
     // Agreements.
-    only(
+    rule_for_actions(
         &[CustomerClosed],
         &[CustomerAction::OpenDeposit, CustomerAction::ConfirmClaim],
         "customer_is_closed",
         "a closed customer cannot start anything new",
     ),
-    only(
+    rule_for_actions(
         &[Blocked, Deceased],
         &[CustomerAction::ConfirmClaim],
         "customer_may_not_pay",
         "a customer who may not pay may not commit to a payment",
     ),
-    only(
+    rule_for_actions(
         &[Dormant],
         &[CustomerAction::ConfirmClaim],
         "debit_account_is_dormant",
         "a commitment is checked like a payment",
     ),
-    only(&[Held], &[CustomerAction::ConfirmClaim], "exceeds_holds", "a commitment is checked like a payment"),
-    only(
+    rule_for_actions(
+        &[Held],
+        &[CustomerAction::ConfirmClaim],
+        "exceeds_holds",
+        "a commitment is checked like a payment",
+    ),
+    rule_for_actions(
         &[AtDayMax],
         &[CustomerAction::ConfirmClaim],
         "exceeds_customer_day_max",
         "a commitment is checked like a payment",
     ),
-    only(
+    rule_for_actions(
         &[AtOwedMax],
         &[CustomerAction::ConfirmClaim],
         "exceeds_customer_owed_max",
         "a commitment is checked like a payment",
     ),
-    only(
+    rule_for_actions(
         &[AtTotalMax],
         &[CustomerAction::ConfirmClaim],
         "exceeds_total_max",
         "a commitment is checked like a payment",
     ),
-    only(
+    rule_for_actions(
         &[CustomerClosed],
         &[CustomerAction::CloseDeposit],
         "exists",
         "closing the customer closed her deposit",
     ),
-    only(
+    rule_for_actions(
         &[CustomerClosed],
         &[CustomerAction::Reactivate, CustomerAction::ValueTransfer],
         "deposit_not_found",
         "closing the customer closed her deposit",
     ),
-    only(
+    rule_for_actions(
         &[Dormant],
         &[CustomerAction::CloseDeposit],
         "deposit_is_dormant",
         "the customer must reactivate the account first",
     ),
-    only(&[Dormant], &[CustomerAction::Reactivate], "created", "this is the operation's purpose"),
-    only(&[], &[CustomerAction::Reactivate], "exists", "she is not dormant"),
-    only(&[], &[CustomerAction::ValueTransfer], "exists", "it already has that value date"),
-    only(&[Held], &[CustomerAction::Release], "created", "this is the operation's purpose"),
-    only(&[], &[CustomerAction::Release], "hold_not_found", "there is no hold"),
-    only(&[MonthClosed], &[CustomerAction::ClosePeriod], "exists", "closing December also closed November"),
-    only(&[MonthClosed], &[CustomerAction::ReopenPeriod], "created", "this is the operation's purpose"),
-    only(&[], &[CustomerAction::ReopenPeriod], "period_is_not_closed", "no month is closed"),
+    rule_for_actions(&[Dormant], &[CustomerAction::Reactivate], "created", "this is the operation's purpose"),
+    rule_for_actions(&[], &[CustomerAction::Reactivate], "exists", "she is not dormant"),
+    rule_for_actions(&[], &[CustomerAction::ValueTransfer], "exists", "it already has that value date"),
+    rule_for_actions(&[Held], &[CustomerAction::Release], "created", "this is the operation's purpose"),
+    rule_for_actions(&[], &[CustomerAction::Release], "hold_not_found", "there is no hold"),
+    rule_for_actions(
+        &[MonthClosed],
+        &[CustomerAction::ClosePeriod],
+        "exists",
+        "closing December also closed November",
+    ),
+    rule_for_actions(
+        &[MonthClosed],
+        &[CustomerAction::ReopenPeriod],
+        "created",
+        "this is the operation's purpose",
+    ),
+    rule_for_actions(&[], &[CustomerAction::ReopenPeriod], "period_is_not_closed", "no month is closed"),
 ];
 
 /// Returns the expected status and the rule behind it.
 fn expected(
     operation: CustomerAction,
-    condition: Condition,
+    condition: CustomerCondition,
     topology: Topology,
 ) -> (&'static str, &'static str) {
     // The only operation that is not supported across shards: see docs/limits.md.
     if operation == CustomerAction::PostChain && topology != Topology::OneBook {
         return ("pending_transfer_not_found", "chains cannot span shards");
     }
-    let applies = |rule: &&Rule| {
+    let applies = |rule: &&ExpectedStatusRule| {
         let condition_matches = rule.when.is_empty() || rule.when.contains(&condition);
         condition_matches && (rule.kinds.contains(&operation.kind()) || rule.operations.contains(&operation))
     };
-    let rule = RULES.iter().find(applies);
+    let rule = EXPECTED_STATUS_RULES.iter().find(applies);
     rule.map_or(("created", "no rule blocks it"), |rule| {
         (if topology == Topology::OneBook { rule.status } else { rule.cross_shard }, rule.reason)
     })
@@ -500,56 +535,99 @@ fn expected(
 /// Returns the effects of a successful operation. Anna's payments always count towards her account's spending
 /// rule, and payments to others also count towards her limits. Released or reversed amounts no longer count
 /// as spent. A rule that was set after a payment does not include it.
-fn expected_changes(operation: CustomerAction, condition: Condition) -> Observation {
-    const S: i128 = SUM.cast_signed();
+fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> Observation {
+    const SIGNED_AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
     let none = Observation::default();
-    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-S, -1) };
+    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-SIGNED_AMOUNT, -1) };
     match operation {
-        CustomerAction::Pay => Observation { anna: -S, shop: S, used: S, spent: (S, 1), ..none },
-        CustomerAction::MoveOwn => Observation { anna: -S, second: S, spent: (S, 1), ..none },
-        CustomerAction::Withdraw => Observation { anna: -S, bank: S, used: S, spent: (S, 1), ..none },
-        CustomerAction::Exchange => {
-            Observation { anna: -S, bank: S, dollars: DOLLARS.cast_signed(), used: S, spent: (S, 1), ..none }
+        CustomerAction::Pay => Observation {
+            anna: -SIGNED_AMOUNT,
+            shop: SIGNED_AMOUNT,
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            ..none
+        },
+        CustomerAction::MoveOwn => {
+            Observation { anna: -SIGNED_AMOUNT, second: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
         }
-        CustomerAction::Reserve => Observation { reserved: S, used: S, spent: (S, 1), ..none },
-        CustomerAction::BuyPart => {
-            Observation { anna: -S, shop: S, used: S, spent: (S, 1), parts: S, ..none }
+        CustomerAction::Withdraw => Observation {
+            anna: -SIGNED_AMOUNT,
+            bank: SIGNED_AMOUNT,
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            ..none
+        },
+        CustomerAction::Exchange => Observation {
+            anna: -SIGNED_AMOUNT,
+            bank: SIGNED_AMOUNT,
+            dollars: EXCHANGE_DOLLAR_AMOUNT.cast_signed(),
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            ..none
+        },
+        CustomerAction::Reserve => {
+            Observation { reserved: SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
         }
-        CustomerAction::RepayAhead => Observation { anna: -S, used: S, spent: (S, 1), ..none },
+        CustomerAction::BuyPart => Observation {
+            anna: -SIGNED_AMOUNT,
+            shop: SIGNED_AMOUNT,
+            used: SIGNED_AMOUNT,
+            spent: (SIGNED_AMOUNT, 1),
+            parts: SIGNED_AMOUNT,
+            ..none
+        },
+        CustomerAction::RepayAhead => {
+            Observation { anna: -SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
+        }
         // A commitment counts when it is made, not when it falls due.
         CustomerAction::ConfirmClaim => {
             Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none }
         }
-        CustomerAction::PaidByBank => Observation { anna: S, bank: -S, ..none },
-        CustomerAction::PaidByShop => Observation { anna: S, shop: -S, ..none },
-        CustomerAction::SellPart => Observation { anna: S, bank: -S, parts: -S, ..none },
-        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => Observation { bank: -S, ..none },
+        CustomerAction::PaidByBank => Observation { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, ..none },
+        CustomerAction::PaidByShop => Observation { anna: SIGNED_AMOUNT, shop: -SIGNED_AMOUNT, ..none },
+        CustomerAction::SellPart => {
+            Observation { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, parts: -SIGNED_AMOUNT, ..none }
+        }
+        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => {
+            Observation { bank: -SIGNED_AMOUNT, ..none }
+        }
         CustomerAction::Post | CustomerAction::PostChain => {
-            Observation { anna: -S, shop: S, reserved: -S, ..none }
+            Observation { anna: -SIGNED_AMOUNT, shop: SIGNED_AMOUNT, reserved: -SIGNED_AMOUNT, ..none }
         }
         CustomerAction::Void | CustomerAction::Lapse => {
-            Observation { reserved: -S, used: -S, spent: spent_reversal, ..none }
+            Observation { reserved: -SIGNED_AMOUNT, used: -SIGNED_AMOUNT, spent: spent_reversal, ..none }
         }
-        CustomerAction::TakeBackPayment => {
-            Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, ..none }
+        CustomerAction::TakeBackPayment => Observation {
+            anna: SIGNED_AMOUNT,
+            shop: -SIGNED_AMOUNT,
+            used: -SIGNED_AMOUNT,
+            spent: spent_reversal,
+            ..none
+        },
+        CustomerAction::TakeBackPurchase => Observation {
+            anna: SIGNED_AMOUNT,
+            shop: -SIGNED_AMOUNT,
+            used: -SIGNED_AMOUNT,
+            spent: spent_reversal,
+            parts: -SIGNED_AMOUNT,
+            ..none
+        },
+        CustomerAction::TakeBackSale => {
+            Observation { anna: -SIGNED_AMOUNT, bank: SIGNED_AMOUNT, parts: SIGNED_AMOUNT, ..none }
         }
-        CustomerAction::TakeBackPurchase => {
-            Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, parts: -S, ..none }
-        }
-        CustomerAction::TakeBackSale => Observation { anna: -S, bank: S, parts: S, ..none },
         // Disbursements and repayments that are due do not count towards limits.
         CustomerAction::Lend
         | CustomerAction::LendLate
         | CustomerAction::ChargeBack
         | CustomerAction::Refund
-        | CustomerAction::TakeBackRepayment => Observation { anna: S, ..none },
+        | CustomerAction::TakeBackRepayment => Observation { anna: SIGNED_AMOUNT, ..none },
         CustomerAction::Repay
         | CustomerAction::RepayLate
         | CustomerAction::Prepay
         | CustomerAction::Recover
-        | CustomerAction::SettleLoan => Observation { anna: -S, ..none },
-        CustomerAction::PassPart => Observation { parts: -S, ..none },
+        | CustomerAction::SettleLoan => Observation { anna: -SIGNED_AMOUNT, ..none },
+        CustomerAction::PassPart => Observation { parts: -SIGNED_AMOUNT, ..none },
         CustomerAction::OpenLine
         | CustomerAction::Charge
         | CustomerAction::Waive
@@ -583,7 +661,7 @@ fn run_table(topology: Topology, anna_moves: bool) {
         for operation in ACTIONS.iter().copied() {
             let mut cluster = Fixture::new(topology, anna_moves);
             cluster.set_up(operation);
-            if !cluster.establish(condition, operation) {
+            if !cluster.establish_condition(condition, operation) {
                 continue;
             }
             if topology == Topology::SplitMidway {
@@ -592,7 +670,7 @@ fn run_table(topology: Topology, anna_moves: bool) {
             let (status, reason) = expected(operation, condition, topology);
             let cell =
                 format!("{operation:?}, {condition:?}, {topology:?}, Anna moves: {anna_moves}; {reason}");
-            let (before, ledger) = (cluster.observe_in_yuan(condition), cluster.ledger());
+            let (before, ledger) = (cluster.observe_in_yuan(condition), cluster.net_balances());
             assert_eq!(cluster.execute(operation), status, "{cell}");
             let succeeded = status == "created";
             let after = if succeeded { before + expected_changes(operation, condition) } else { before };
@@ -610,7 +688,8 @@ fn run_table(topology: Topology, anna_moves: bool) {
             // Setting a limit is declarative and always succeeds. In the dollar case, other limits were set
             // in between to read her state.
             let is_repeatable = matches!(operation, CustomerAction::Lapse | CustomerAction::SetLimit)
-                || operation == CustomerAction::SetCustomer && condition == Condition::LimitsInDollars;
+                || operation == CustomerAction::SetCustomer
+                    && condition == CustomerCondition::LimitsInDollars;
             assert!(retry_status != "created" || is_repeatable, "{cell}, again");
             assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, retry: {retry_status}");
 
@@ -621,7 +700,7 @@ fn run_table(topology: Topology, anna_moves: bool) {
                     Observation::default()
                 };
                 assert_eq!(cluster.observe_in_yuan(condition), before + residual, "{cell}, reversed");
-                assert_eq!(cluster.ledger(), ledger, "{cell}, reversed for all parties");
+                assert_eq!(cluster.net_balances(), ledger, "{cell}, reversed for all parties");
             }
             cluster.check(&cell);
         }

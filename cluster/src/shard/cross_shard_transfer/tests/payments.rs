@@ -3,29 +3,30 @@
 use super::*;
 
 /// Runs a payment through all its steps. Returns the client's final status and the target shard's decision.
-fn run_payment(environment: &mut Environment, transfer: Transfer) -> (Status, Bytes) {
+fn run_payment(environment: &mut CrossShardFixture, transfer: Transfer) -> (Status, Bytes) {
     assert_eq!(
-        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
         [(Status::Created, Disposition::InFlight)]
     );
     let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).copied().unwrap();
-    let decisions = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[open.transfer]));
-    let response = environment.apply(1, kind::DECIDE, &decisions);
-    (Status::from_number(steps::results(&response).unwrap()[0].0.status).unwrap(), decisions)
+    let decisions =
+        environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[open.transfer]));
+    let response = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
+    (Status::from_number(steps::decode_step_results(&response).unwrap()[0].0.status).unwrap(), decisions)
 }
 
-fn record_count(environment: &Environment, shard: u32) -> usize {
+fn record_count(environment: &CrossShardFixture, shard: u32) -> usize {
     environment.shard_books(shard).shard().book().tail().open_chunk().records.len()
 }
 
 #[test]
 fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
-    let mut environment = Environment::newest();
+    let mut environment = CrossShardFixture::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let transfer = Transfer { user_data_128: 17, ..plain(50, anna, bea, 400) };
+    let transfer = Transfer { user_data_128: 17, ..plain_transfer(50, anna, bea, 400) };
     let before = [1, 2].map(|shard| record_count(&environment, shard));
-    environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]);
-    let account = |environment: &Environment, shard, id| {
+    environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]);
+    let account = |environment: &CrossShardFixture, shard, id| {
         environment.shard_books(shard).shard().book().account(id).unwrap()
     };
     let payer = account(&environment, 1, anna);
@@ -34,13 +35,13 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let position = environment.shard_books(1).shard().book().position(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
     // Funds in flight cannot be spent, and their id cannot be reused.
-    let too_much = plain(51, anna, customer(1, 1), 601);
-    assert_eq!(environment.out(1, &[too_much])[0].0, Status::ExceedsCredits);
-    let other = plain(50, customer(1, 1), customer(1, 2), 1);
-    assert_eq!(environment.out(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
+    let too_much = plain_transfer(51, anna, customer(1, 1), 601);
+    assert_eq!(environment.reserve_on_source(1, &[too_much])[0].0, Status::ExceedsCredits);
+    let other = plain_transfer(50, customer(1, 1), customer(1, 2), 1);
+    assert_eq!(environment.reserve_on_source(1, &[other])[0].0, Status::ExistsWithDifferentDebitAccountId);
     assert_eq!(environment.shard_books(1).shard().audit().faults, Vec::<String>::new());
     assert_eq!(
-        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
         [(Status::Exists, Disposition::AlreadyInFlight)]
     );
 
@@ -55,34 +56,34 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 400));
     assert_eq!(payee.credits_posted.get(), 1_400);
     assert_eq!(
-        environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
         [(Status::Exists, Disposition::Final)]
     );
     // The payee has moved in the meantime.
     assert_eq!(
-        environment.out(1, &[steps::mark_cross_shard(&transfer, 3)]),
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 3)]),
         [(Status::Exists, Disposition::Final)]
     );
     let more = Transfer { amount: Amount::new(401), ..transfer };
     assert_eq!(
-        environment.out(1, &[steps::mark_cross_shard(&more, 2)])[0].0,
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&more, 2)])[0].0,
         Status::ExistsWithDifferentAmount
     );
     let void = Transfer { pending_id: transfer.id, id: TransferId::new(52), ..Transfer::default() };
     let void = with_flags(TransferFlags::VOID_PENDING_TRANSFER, void);
-    assert_eq!(environment.out(1, &[void])[0].0, Status::PendingTransferNotPending);
+    assert_eq!(environment.reserve_on_source(1, &[void])[0].0, Status::PendingTransferNotPending);
     environment.check(&[(1, 2, transfer)]);
 }
 
 #[test]
 fn rejection_by_payee_shard_is_final_and_moves_nothing() {
-    let mut environment = Environment::newest();
+    let mut environment = CrossShardFixture::newest();
     let (anna, missing) = (customer(1, 0), customer(2, CUSTOMERS + 7));
     let in_dollars = customer(2, CUSTOMERS - 1);
     let cases = [
-        (plain(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
+        (plain_transfer(60, anna, missing, 10), Status::CreditAccountNotFound, Status::IdAlreadyFailed),
         (
-            plain(61, anna, in_dollars, 10),
+            plain_transfer(61, anna, in_dollars, 10),
             Status::AccountsMustHaveTheSameLedger,
             Status::AccountsMustHaveTheSameLedger,
         ),
@@ -91,14 +92,14 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         let (status, decisions) = run_payment(&mut environment, transfer);
         assert_eq!(status, first);
         assert_eq!(
-            environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]),
+            environment.reserve_on_source(1, &[steps::mark_cross_shard(&transfer, 2)]),
             [(on_retry, Disposition::Final)]
         );
         // A late step has no effect, and the target shard repeats its decision.
-        let late = environment.apply(1, kind::DECIDE, &decisions);
-        assert_eq!(steps::results(&late).unwrap()[0].1, Disposition::Known);
+        let late = environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
+        assert_eq!(steps::decode_step_results(&late).unwrap()[0].1, Disposition::Known);
         let sent = with_flags(TransferFlags::TO_OTHER_SHARD, transfer);
-        let response = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &[sent]));
+        let response = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &[sent]));
         assert_eq!(response, decisions);
     }
     let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
@@ -110,26 +111,30 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
 /// been credited.
 #[test]
 fn payment_is_aborted_unless_already_credited() {
-    let mut environment = Environment::newest();
+    let mut environment = CrossShardFixture::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
-    let (fails, arrives) = (plain(90, anna, bea, 400), plain(91, anna, bea, 100));
-    environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]);
+    let (fails, arrives) = (plain_transfer(90, anna, bea, 400), plain_transfer(91, anna, bea, 100));
+    environment
+        .reserve_on_source(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]);
     let sent = [fails, arrives].map(|transfer| {
         environment.shard_books(1).cross_shard_transfers().get(transfer.id).unwrap().transfer
     });
-    let credited = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &sent[1..]));
-    let aborted = environment.apply(2, kind::ABANDON, &steps::encode_step((1, 2), &sent));
-    let decisions = steps::copy::<LegDecision>(&aborted).unwrap();
+    let credited = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &sent[1..]));
+    let aborted = environment.apply(2, kind::ABANDON_LEG_ON_TARGET, &steps::encode_step((1, 2), &sent));
+    let decisions = steps::copy_unaligned_records::<LegDecision>(&aborted).unwrap();
     assert_eq!(decisions[0].status(), Some(Status::IdAlreadyFailed));
     assert_eq!(decisions[1].as_bytes(), &credited[..], "a credited payment stays credited");
     // Aborting is idempotent, and a late step gets the same decision.
     let legs = steps::encode_step((1, 2), &sent);
-    assert_eq!(environment.apply(2, kind::ABANDON, &legs), aborted);
-    assert_eq!(environment.apply(2, kind::IN, &legs), aborted);
-    environment.apply(1, kind::DECIDE, &aborted);
+    assert_eq!(environment.apply(2, kind::ABANDON_LEG_ON_TARGET, &legs), aborted);
+    assert_eq!(environment.apply(2, kind::APPLY_LEG_ON_TARGET, &legs), aborted);
+    environment.apply(1, kind::DECIDE_ON_SOURCE, &aborted);
     let on_retry = [(Status::IdAlreadyFailed, Disposition::Final), (Status::Exists, Disposition::Final)];
     assert_eq!(
-        environment.out(1, &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]),
+        environment.reserve_on_source(
+            1,
+            &[steps::mark_cross_shard(&fails, 2), steps::mark_cross_shard(&arrives, 2)]
+        ),
         on_retry
     );
     let payer = environment.shard_books(1).shard().book().account(anna).unwrap();
@@ -139,17 +144,18 @@ fn payment_is_aborted_unless_already_credited() {
 
 #[test]
 fn clients_cannot_set_cross_shard_flags() {
-    let mut environment = Environment::newest();
+    let mut environment = CrossShardFixture::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
     for flag in [TransferFlags::TO_OTHER_SHARD, TransferFlags::FROM_OTHER_SHARD] {
-        let local = with_flags(flag, plain(70, anna, customer(1, 1), 1));
-        let across = steps::mark_cross_shard(&with_flags(flag, plain(71, anna, bea, 1)), 2);
-        let valid = steps::mark_cross_shard(&plain(72 + u128::from(flag.bits()), anna, bea, 1), 2);
-        let response = environment.out(1, &[local, across, valid]);
+        let local = with_flags(flag, plain_transfer(70, anna, customer(1, 1), 1));
+        let across = steps::mark_cross_shard(&with_flags(flag, plain_transfer(71, anna, bea, 1)), 2);
+        let valid = steps::mark_cross_shard(&plain_transfer(72 + u128::from(flag.bits()), anna, bea, 1), 2);
+        let response = environment.reserve_on_source(1, &[local, across, valid]);
         let rejected = (Status::ReservedFlag, Disposition::Final);
         assert_eq!(response, [rejected, rejected, (Status::Created, Disposition::InFlight)]);
-        let post = with_flags(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain(73, anna, bea, 1));
-        assert_eq!(environment.out(1, &[post]), [rejected]);
+        let post =
+            with_flags(flag.with(TransferFlags::POST_PENDING_TRANSFER), plain_transfer(73, anna, bea, 1));
+        assert_eq!(environment.reserve_on_source(1, &[post]), [rejected]);
     }
     environment.settle();
     environment.check(&[]);
@@ -158,14 +164,14 @@ fn clients_cannot_set_cross_shard_flags() {
 /// The initiator is stored with the record, which is only written once the other shard has decided.
 #[test]
 fn history_records_payment_initiator() {
-    let mut environment = Environment::newest();
+    let mut environment = CrossShardFixture::newest();
     let (anna, bea) = (customer(1, 0), customer(2, 0));
     for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
         let initiator = crate::shard::books::grants::CallerEntry::encode(0, name);
-        environment.apply(1, kind::CALLER, &initiator);
-        environment.out(1, &[steps::mark_cross_shard(&plain(id, anna, bea, 1), 2)]);
+        environment.apply(1, kind::SET_CALLER, &initiator);
+        environment.reserve_on_source(1, &[steps::mark_cross_shard(&plain_transfer(id, anna, bea, 1), 2)]);
     }
-    environment.apply(1, kind::CALLER, &[]);
+    environment.apply(1, kind::SET_CALLER, &[]);
     let mut restored = CrossShardTable::default();
     environment
         .shard_books(1)
@@ -184,8 +190,8 @@ fn history_records_payment_initiator() {
     assert_eq!(names(&restored), names(environment.shard_books(1).cross_shard_transfers()));
     let legs: Vec<Transfer> =
         environment.shard_books(1).cross_shard_transfers().iter().map(|open| open.transfer).collect();
-    let decisions = environment.apply(2, kind::IN, &steps::encode_step((1, 2), &legs));
-    environment.apply(1, kind::DECIDE, &decisions);
+    let decisions = environment.apply(2, kind::APPLY_LEG_ON_TARGET, &steps::encode_step((1, 2), &legs));
+    environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
     let book = environment.shard_books(1).shard().book();
     for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
         let record = book.tail().find(TransferId::new(id)).unwrap();

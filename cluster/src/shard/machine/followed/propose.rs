@@ -1,6 +1,6 @@
 //! Proposes the entries that a standby site receives from the primary.
 
-use crate::entry_batch::{self, Origin};
+use crate::entry_batch::{self, EntryBatchOrigin};
 use crate::error::ServeError;
 use crate::shard::proposer::Proposer;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -44,7 +44,7 @@ impl FollowedEntries {
                 return None;
             }
             let (timestamp, length) = (bytes.get_u64_le(), usize::try_from(bytes.get_u32_le()).ok()?);
-            if bytes.len() < length || entry_batch::origin(&bytes) == Origin::Own {
+            if bytes.len() < length || entry_batch::origin(&bytes) == EntryBatchOrigin::Own {
                 return None;
             }
             entries.push(EntryBatch { timestamp, body: bytes.split_to(length) });
@@ -75,12 +75,12 @@ where
 impl Proposer {
     /// Proposes followed entries. Returns the shard's last entry of the followed log (0 if it follows none)
     /// and the end of its feed.
-    pub(crate) async fn follow(&self, request: Bytes) -> Result<Bytes, ServeError> {
+    pub(crate) async fn propose_followed_entries(&self, request: Bytes) -> Result<Bytes, ServeError> {
         let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
         let FollowedEntries { mut entries, is_end } =
             FollowedEntries::decode(request).ok_or_else(malformed)?;
         if is_end {
-            entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::followed_ends() });
+            entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::replication_end_entry() });
         }
         let group = self.group();
         propose_in_order(entries, |entry| group.propose(entry)).await?;

@@ -3,7 +3,7 @@
 
 use super::{CNY, GatewayCalls, SimClient, lock};
 use fen_access::access::{AccessCommand, Scope};
-use fen_access::request::{AccessReply, Request};
+use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Role};
 use fen_api::wire;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ impl SecurityOfficers {
         for payer in 1..=payers {
             officers.change(grant(payer_principal(payer), Role::Teller, Scope::default())).await;
         }
-        if let Err(reason) = officers.send_as("sun", &Request::Close).await {
+        if let Err(reason) = officers.send_as("sun", &AccessControlRequest::Close).await {
             officers.client.context.trace.fail(&format!("failed to enforce grants: {reason}"));
         }
         officers
@@ -92,9 +92,13 @@ impl SecurityOfficers {
 
     /// Submits a change as one officer. Once grants are enforced, the other officer approves it.
     async fn change(&mut self, command: AccessCommand) {
-        let Err(pending_message) = self.send_as("sun", &Request::Order(command)).await else { return };
+        let Err(pending_message) = self.send_as("sun", &AccessControlRequest::Order(command)).await else {
+            return;
+        };
         let id = pending_message.rsplit(' ').next().and_then(|id| id.parse::<u64>().ok());
-        let Ok(AccessReply::Proposals(proposals)) = self.send_as("wu", &Request::Proposals).await else {
+        let Ok(AccessReply::Proposals(proposals)) =
+            self.send_as("wu", &AccessControlRequest::Proposals).await
+        else {
             return;
         };
         let proposal =
@@ -106,13 +110,17 @@ impl SecurityOfficers {
                 .trace
                 .fail(&format!("the role change was neither applied nor proposed: {pending_message}"));
         };
-        let approval = Request::Release { id: proposal.id, hash: proposal.hash() };
+        let approval = AccessControlRequest::Release { id: proposal.id, hash: proposal.hash() };
         if let Err(reason) = self.send_as("wu", &approval).await {
             self.client.context.trace.fail(&format!("failed to approve proposal {}: {reason}", proposal.id));
         }
     }
 
-    async fn send_as(&mut self, officer: &str, request: &Request) -> Result<AccessReply, String> {
+    async fn send_as(
+        &mut self,
+        officer: &str,
+        request: &AccessControlRequest,
+    ) -> Result<AccessReply, String> {
         self.client.principal = officer.parse().ok();
         let json = serde_json::to_string(request).map_err(|error| error.to_string())?;
         let reply = self.client.try_call_with_retry(|endpoint| {

@@ -13,15 +13,15 @@ use fen_book::payment_files::{
 use fen_book::{
     Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer,
 };
-use fen_payments::check::check;
+use fen_payments::check::validate_file;
 use fen_payments::ids::FileIds;
-use fen_payments::item_outcomes::Spool;
+use fen_payments::item_outcomes::OutcomeFile;
 use fen_payments::ledger::{
-    BatchLimits, Collected, ItemCommands, ItemOutcomes, LedgerError, PaymentLedger, PendingOutcomes,
+    BatchLimits, ItemCommands, ItemOutcomes, LedgerError, LoanCollections, PaymentLedger, PendingOutcomes,
 };
 use fen_payments::open::open;
 use fen_payments::outcome::ItemStatus;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::{FileRun, RunError, RunResult, run};
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
@@ -126,7 +126,7 @@ impl PaymentLedger for PayrollChannel {
     fn executed_at(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         mismatched_response()
     }
-    fn collected(&self, _loan: u128, _events: &[u128]) -> Result<Collected, LedgerError> {
+    fn collected(&self, _loan: u128, _events: &[u128]) -> Result<LoanCollections, LedgerError> {
         mismatched_response()
     }
     fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
@@ -157,11 +157,11 @@ fn execute_file(
     entry: &BatchEntry,
     outcomes: &Path,
 ) -> Result<RunResult, RunError> {
-    let rules = Rules::default();
-    let duplicates = check(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
+    let rules = PaymentFileRules::default();
+    let duplicates = validate_file(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
     let today = Day::from_number(first_day().get()).expect("the first business date is a valid day");
     let job = FileRun { entry, rules: &rules, duplicates: &duplicates, today, late_arrival: None };
-    let mut spool = Spool::open(outcomes)?;
+    let mut spool = OutcomeFile::open(outcomes)?;
     run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
 }
 
@@ -199,9 +199,9 @@ impl PayrollClient {
 
     async fn send(&mut self, message_id: &str) {
         let text = self.generate_csv();
-        let rules = Rules::default();
+        let rules = PaymentFileRules::default();
         let checked =
-            open(text.as_bytes(), &rules).and_then(|mut source| check(source.as_mut(), &mut |_| {}));
+            open(text.as_bytes(), &rules).and_then(|mut source| validate_file(source.as_mut(), &mut |_| {}));
         let checked = checked.expect("the generated file is valid");
         let file = BatchFile {
             key: FileIds::new("the town", message_id).key(),

@@ -11,7 +11,7 @@ use fen_book::{AccountId, CreateTransferStatus as Status};
 use fen_cluster::gateway::backup_check::open_in_memory;
 use fen_cluster::shard::books::ShardLedger;
 use fen_cluster::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
-use fen_cluster::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
+use fen_cluster::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_net::Release;
 use std::collections::BTreeMap;
 use tonic::Request;
@@ -82,22 +82,27 @@ fn advance_cross_shard_transfer(
     if target >= shards.len() {
         return Err(format!("there is no shard {}", transfer.target));
     }
-    if transfer.stage() == Stage::Out {
-        let decisions =
-            apply(&mut shards[target], kind::IN, &steps::encode_step(pair, &[transfer.transfer]))?;
-        return apply(&mut shards[source], kind::DECIDE, &decisions).map(|_| ());
+    if transfer.stage() == CrossShardStage::Out {
+        let decisions = apply(
+            &mut shards[target],
+            kind::APPLY_LEG_ON_TARGET,
+            &steps::encode_step(pair, &[transfer.transfer]),
+        )?;
+        return apply(&mut shards[source], kind::DECIDE_ON_SOURCE, &decisions).map(|_| ());
     }
     let end = match transfer.stage() {
-        Stage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
-        Stage::Out | Stage::Reserved | Stage::Voiding => LegEnd::void(transfer.transfer.id),
+        CrossShardStage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),
+        CrossShardStage::Out | CrossShardStage::Reserved | CrossShardStage::Voiding => {
+            LegEnd::void(transfer.transfer.id)
+        }
     };
-    let response = apply(&mut shards[target], kind::END, &steps::encode_step(pair, &[end]))?;
+    let response = apply(&mut shards[target], kind::END_LEG_ON_TARGET, &steps::encode_step(pair, &[end]))?;
     let result = records::unpack_results(&response).unwrap_or_default();
     let status = result.first().and_then(|result| Status::from_number(result.status));
     if !matches!(status, Some(Status::Created | Status::Exists)) {
         return Err(format!("cannot resolve a leg: {status:?}"));
     }
-    apply(&mut shards[source], kind::ENDED, transfer.transfer.id.as_bytes()).map(|_| ())
+    apply(&mut shards[source], kind::RECORD_LEG_END_ON_SOURCE, transfer.transfer.id.as_bytes()).map(|_| ())
 }
 
 fn apply(books: &mut ShardLedger, command_kind: u16, body: &[u8]) -> Result<Bytes, String> {

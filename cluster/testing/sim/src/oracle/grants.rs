@@ -32,11 +32,11 @@ impl GrantReader {
     /// Reads the next command and the ledger's response to it.
     pub fn read(&mut self, command_kind: u16, body: &[u8], response: &[u8]) {
         match command_kind {
-            steps::kind::CALLER => {
+            steps::kind::SET_CALLER => {
                 self.caller = String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
             }
-            steps::kind::GRANTS if response != WRONG_SHARD => self.apply_grants_update(body),
-            kind::CREATE_TRANSFERS | steps::kind::OUT => {
+            steps::kind::REPLACE_GRANTS if response != WRONG_SHARD => self.apply_grants_update(body),
+            kind::CREATE_TRANSFERS | steps::kind::RESERVE_ON_SOURCE => {
                 let may_pay = !self.is_closed || self.may_pay.get(&self.caller).copied().unwrap_or(false);
                 let rejection = parse_rejection(response);
                 self.rejected += u64::from(rejection.is_some());

@@ -321,15 +321,15 @@ impl SpendingRuleChecker<'_> {
         match command.kind {
             kind::AGREEMENTS => self.read_agreements(command),
             kind::CREATE_TRANSFERS => {
-                let transfers = steps::copy::<Transfer>(&command.body).unwrap_or_default();
+                let transfers = steps::copy_unaligned_records::<Transfer>(&command.body).unwrap_or_default();
                 let results = records::unpack_results(&command.response).unwrap_or_default();
                 let done = transfers.iter().zip(results);
                 let mut done = done.filter(|(_, result)| result.status == Status::Created.number());
                 done.try_for_each(|(transfer, _)| self.spend(transfer))
             }
-            steps::kind::OUT => {
-                let transfers = steps::copy::<Transfer>(&command.body).unwrap_or_default();
-                let results = steps::results(&command.response).unwrap_or_default();
+            steps::kind::RESERVE_ON_SOURCE => {
+                let transfers = steps::copy_unaligned_records::<Transfer>(&command.body).unwrap_or_default();
+                let results = steps::decode_step_results(&command.response).unwrap_or_default();
                 for (transfer, (result, state)) in transfers.iter().zip(results) {
                     let is_successful = result.status == Status::Created.number()
                         && matches!(state, steps::Disposition::Final | steps::Disposition::InFlight);
@@ -340,16 +340,20 @@ impl SpendingRuleChecker<'_> {
                         self.in_flight.insert(transfer.id, *transfer);
                     }
                     // Payment of a receivable that is due is an obligation, so the rule does not apply.
-                    if !steps::is_due(transfer) {
+                    if !steps::pays_due_receivable(transfer) {
                         self.spend(transfer)?;
                     }
                 }
                 Ok(())
             }
-            steps::kind::DECIDE => {
-                for decision in steps::copy::<steps::LegDecision>(&command.body).unwrap_or_default() {
-                    let in_flight =
-                        self.in_flight.remove(&decision.id).filter(|in_flight| !steps::is_due(in_flight));
+            steps::kind::DECIDE_ON_SOURCE => {
+                for decision in
+                    steps::copy_unaligned_records::<steps::LegDecision>(&command.body).unwrap_or_default()
+                {
+                    let in_flight = self
+                        .in_flight
+                        .remove(&decision.id)
+                        .filter(|in_flight| !steps::pays_due_receivable(in_flight));
                     let in_flight = in_flight.filter(|_| decision.status() != Some(Status::Created));
                     let Some(in_flight) = in_flight else { continue };
                     if let Some(spent) = self.rules.get_mut(&in_flight.debit_account_id) {

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use fen_book::BusinessDate;
 use fen_book::command::kind;
 use fen_cluster::entry_batch;
-use fen_cluster::log_time::Cut;
+use fen_cluster::log_time::LogPrefixScanner;
 use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD, parse_rejection, split_command};
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_cluster::shard::shard_dir::ShardDir;
@@ -94,7 +94,7 @@ impl LogRecorder {
             entries().map(|(_, entry_batch)| entry_batch::log_time(&entry_batch.body)).collect();
         let until = times.get(rng.index(times.len().max(1))).copied().unwrap_or_default();
         let restore_shard = |shard: u32| {
-            let (mut book, mut cut) = (self.initial_state(&logs, shard), Cut::new(until, 0));
+            let (mut book, mut cut) = (self.initial_state(&logs, shard), LogPrefixScanner::new(until, 0));
             for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
                 if !cut.includes(entry_batch::log_time(&entry_batch.body)) {
                     break;
@@ -128,7 +128,7 @@ impl LogRecorder {
             }
             has_released |= replayed.iter().any(|replayed| {
                 // The body starts with the new shard's number. An earlier split may have been abandoned.
-                replayed.kind == split_command::kind::RELEASE
+                replayed.kind == split_command::kind::SPLIT_RELEASE_KIND
                     && replayed.body.starts_with(&shard.to_le_bytes())
             });
         }
@@ -166,7 +166,7 @@ fn apply(
 fn empty_ledger(shard: u32) -> ShardLedger {
     let shard_dir = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("second"));
     let opened = shard_dir.and_then(|shard_dir| {
-        let store = shard_dir.store()?;
+        let store = shard_dir.open_checkpoint_store()?;
         Shard::restore(&store, Arc::new(shard_dir.journal()?)).map_err(std::io::Error::other)
     });
     let shard_book = opened.expect("opening an empty in-memory disk succeeds");

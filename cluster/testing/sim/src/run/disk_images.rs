@@ -86,7 +86,7 @@ impl SimRun {
         }
         if let Some((started, _)) = &self.sim_cluster.hosts[node].running {
             // A busy peer may report the rejection slightly later.
-            let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.failed()).await;
+            let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.wait_for_fatal_error()).await;
         }
         if self.is_rejected(id) {
             self.trace.cover("node with a stale disk rejected");

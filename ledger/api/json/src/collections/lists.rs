@@ -1,9 +1,11 @@
 //! Work lists and collection cases.
 
-use super::queries::{DuesQuery, WorkListQuery, page_size};
-use crate::responses::{Date, Id, Minor, responses};
+use super::queries::{LoansDueSoonQuery, WorkListQuery, page_size};
+use crate::responses::{Date, Id, MinorUnits, responses};
 use fen_book::Book;
-use fen_book::collections::{Case, CasePage, ListCursor, Overdue, Promise, WorkOrder};
+use fen_book::collections::{
+    CasePage, ListCursor, LoanCollectionCase, OverdueLoanSelection, PromiseToPay, WorkListSortOrder,
+};
 use fen_terms::Day;
 
 /// The `sort` of a list of dues.
@@ -11,20 +13,20 @@ const BY_DUE_DATE: &str = "due_on";
 
 responses! {
     /// A borrower's promise to pay.
-    struct PaymentPromise of |promise: &Promise| {
+    struct PaymentPromise of |promise: &PromiseToPay| {
         id: Id,
         made_on: Date = Date(promise.made_on),
         /// The last day for the payment
         due_on: Date = Date(promise.due_on),
-        amount: Minor,
+        amount: MinorUnits,
         /// The amount paid since the promise, while it was open
-        paid: Minor,
+        paid: MinorUnits,
         /// open, kept, broken or replaced
         state: String = promise.state.name().to_owned(),
     }
 
     /// A loan as a collector sees it.
-    struct CollectionCase of |case: &Case| {
+    struct CollectionCase of |case: &LoanCollectionCase| {
         loan_id: Id,
         account_id: Id,
         product_id: Id,
@@ -37,13 +39,13 @@ responses! {
         overdue_since: Option<Date> = case.overdue_since.map(Date),
         days_past_due: u32,
         /// The past-due amount, with fees and penalties
-        overdue: Minor,
+        overdue: MinorUnits,
         /// The outstanding principal
-        principal: Minor,
+        principal: MinorUnits,
         /// The date of the next instalment that is not past due
         next_due_on: Option<Date> = case.next_due.map(|(day, _)| Date(day)),
         /// The unpaid amount of that instalment
-        next_due: Minor = Minor(case.next_due.map_or(0, |(_, amount)| amount.get())),
+        next_due: MinorUnits = MinorUnits(case.next_due.map_or(0, |(_, amount)| amount.get())),
         /// The date of the last reminder
         reminded_on: Option<Date> = case.reminded_on.map(Date),
         reminders: u32,
@@ -69,7 +71,7 @@ responses! {
 impl CollectionCase {
     /// Returns the loan's position in a list with this order.
     fn cursor(&self, sort: &str) -> ListCursor {
-        if sort == WorkOrder::Amount.name() {
+        if sort == WorkListSortOrder::Amount.name() {
             return ListCursor::by_amount(self.principal.0, self.loan_id.0);
         }
         let date = if sort == BY_DUE_DATE { self.next_due_on } else { self.overdue_since };
@@ -94,18 +96,23 @@ impl WorkList {
     }
 
     /// Returns a page of a book's overdue loans.
-    pub fn overdue(book: &Book, query: &WorkListQuery) -> Self {
+    pub fn overdue_loans_page(book: &Book, query: &WorkListQuery) -> Self {
         let WorkListQuery { days_min, amount_min, sort, .. } = *query;
-        let overdue = Overdue { days_min, days_max: query.days_max.unwrap_or(u32::MAX), amount_min, sort };
+        let overdue =
+            OverdueLoanSelection { days_min, days_max: query.days_max.unwrap_or(u32::MAX), amount_min, sort };
         let limit = page_size(query.limit);
         let page = book.collections().work_list(&query.filter, overdue, (query.after, to_usize(limit)));
         Self::new(book, sort.name(), limit, &page)
     }
 
     /// Returns a page of a book's loans that have an instalment due soon.
-    pub fn dues(book: &Book, query: &DuesQuery) -> Self {
+    pub fn due_soon_loans_page(book: &Book, query: &LoansDueSoonQuery) -> Self {
         let limit = page_size(query.limit);
-        let page = book.collections().dues(&query.filter, query.days, (query.after, to_usize(limit)));
+        let page = book.collections().list_loans_falling_due(
+            &query.filter,
+            query.days,
+            (query.after, to_usize(limit)),
+        );
         Self::new(book, BY_DUE_DATE, limit, &page)
     }
 

@@ -1,15 +1,15 @@
 //! Parses the operations of collections, and writes them to the change feed.
 
-use crate::terms::{Fields, day};
+use crate::terms::{ObjectFields, day};
 use crate::write::append;
-use crate::{FieldError, Json, Path, id, integer, text, write_text};
+use crate::{FieldError, FieldPath, Json, id, integer, text, write_json_string};
 use fen_book::Amount;
-use fen_book::collections::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
+use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::operations::WriteOperation;
 use std::fmt::Write as _;
 
 /// Parses the name of an officer or a branch.
-pub(super) fn label(json: &Json, path: &Path) -> Result<String, FieldError> {
+pub(super) fn parse_officer_or_branch(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     let label = text(json, path)?.trim();
     if is_valid_label(label) {
         Ok(label.to_owned())
@@ -19,11 +19,14 @@ pub(super) fn label(json: &Json, path: &Path) -> Result<String, FieldError> {
 }
 
 /// Parses an operation of the collections area.
-pub(crate) fn order(op: WriteOperation, fields: &Fields) -> Result<CollectionOrder, FieldError> {
+pub(crate) fn parse_collection_command(
+    op: WriteOperation,
+    fields: &ObjectFields,
+) -> Result<CollectionCaseOperation, FieldError> {
     let act = if op == WriteOperation::AssignLoan {
         CollectionAction::Assign {
-            officer: fields.optional("officer", label)?,
-            branch: fields.optional("branch", label)?,
+            officer: fields.optional("officer", parse_officer_or_branch)?,
+            branch: fields.optional("branch", parse_officer_or_branch)?,
         }
     } else if op == WriteOperation::PromiseToPay {
         CollectionAction::Promise {
@@ -34,18 +37,18 @@ pub(crate) fn order(op: WriteOperation, fields: &Fields) -> Result<CollectionOrd
     } else {
         CollectionAction::Remind
     };
-    Ok(CollectionOrder { loan_id: fields.required("loan_id", id)?, act })
+    Ok(CollectionCaseOperation { loan_id: fields.required("loan_id", id)?, act })
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_order(out: &mut String, order: &CollectionOrder) {
+pub(crate) fn write_collection_command(out: &mut String, order: &CollectionCaseOperation) {
     append!(out, ",\"loan_id\":\"{}\"", order.loan_id);
     match &order.act {
         CollectionAction::Assign { officer, branch } => {
             for (name, label) in [("officer", officer), ("branch", branch)] {
                 if let Some(label) = label {
                     append!(out, ",\"{name}\":");
-                    write_text(out, label);
+                    write_json_string(out, label);
                 }
             }
         }

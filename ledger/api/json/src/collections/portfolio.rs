@@ -5,15 +5,17 @@
 
 use super::lists::earlier_date;
 use super::queries::PortfolioQuery;
-use crate::responses::{Date, Minor, responses};
+use crate::responses::{Date, MinorUnits, responses};
 use fen_book::Book;
-use fen_book::collections::{BUCKETS, Figure, Measure, ROLL_STATES, month_number};
+use fen_book::collections::{
+    CollectionsReportTotal, DAYS_PAST_DUE_BUCKETS, Measure, ROLL_RATE_STATES, month_number,
+};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
 responses! {
     /// The portfolio of one group at the end of a month, and its flows in that month.
-    struct QualityRow: Default {
+    struct PortfolioQualityRow: Default {
         ledger: u32,
         /// The product's id, the officer or the branch; empty for the total and for unassigned loans
         group: String,
@@ -22,22 +24,22 @@ responses! {
         /// The number of open loans
         loans: i64,
         /// The outstanding principal: the gross loan portfolio
-        principal: Minor,
+        principal: MinorUnits,
         /// The outstanding principal of loans more than 30 days past due
-        par_30: Minor,
+        par_30: MinorUnits,
         /// The outstanding principal of loans more than 90 days past due
-        par_90: Minor,
+        par_90: MinorUnits,
         /// The outstanding principal of restructured loans under observation
-        restructured: Minor,
+        restructured: MinorUnits,
         /// The principal that is current, and 1-30, 31-60, 61-90, 91-180 and over 180 days past due
-        ageing: Vec<Minor>,
+        ageing: Vec<MinorUnits>,
         /// The principal and interest that fell due for the first time
-        due: Minor,
+        due: MinorUnits,
         /// The principal and interest received
-        collected: Minor,
-        disbursed: Minor,
+        collected: MinorUnits,
+        disbursed: MinorUnits,
         /// The principal written off or charged off
-        written_off: Minor,
+        written_off: MinorUnits,
         par_30_percent: Option<String> as decimal,
         par_90_percent: Option<String> as decimal,
         /// The amount collected as a share of the amount due
@@ -47,11 +49,11 @@ responses! {
     /// Portfolio at risk, collection rate and flows, by currency, group and month.
     struct PortfolioQuality {
         business_date: Option<Date>,
-        rows: Vec<QualityRow>,
+        rows: Vec<PortfolioQualityRow>,
     }
 
     /// The loans that moved from one bucket of days past due to another within a month.
-    struct RollRow: Default {
+    struct RollRateRow: Default {
         ledger: u32,
         group: String,
         /// Null for the month to date
@@ -62,7 +64,7 @@ responses! {
         to: String,
         loans: i64,
         /// Their principal at the previous month-end
-        principal: Minor,
+        principal: MinorUnits,
         /// Their share of the principal that was in the first bucket
         percent: Option<String> as decimal,
     }
@@ -70,7 +72,7 @@ responses! {
     /// Roll rates, by currency, group and month.
     struct RollRates {
         business_date: Option<Date>,
-        rows: Vec<RollRow>,
+        rows: Vec<RollRateRow>,
     }
 
     /// The loans first drawn in one month, at a later month-end.
@@ -85,13 +87,13 @@ responses! {
         /// The number of loans drawn
         loans: i64,
         /// The total disbursed so far
-        disbursed: Minor,
+        disbursed: MinorUnits,
         /// The outstanding principal
-        principal: Minor,
-        par_30: Minor,
-        par_90: Minor,
+        principal: MinorUnits,
+        par_30: MinorUnits,
+        par_90: MinorUnits,
         /// The total principal written off so far
-        written_off: Minor,
+        written_off: MinorUnits,
         /// PAR 30 plus write-offs, as a share of the total disbursed
         bad_30_percent: Option<String> as decimal,
         /// PAR 90 plus write-offs, as a share of the total disbursed
@@ -113,7 +115,7 @@ fn percent(part: i128, total: i128) -> Option<String> {
     Some(format!("{sign}{}.{:02}", hundredths / 100, hundredths % 100))
 }
 
-fn add_saturating(sum: &mut Minor, amount: Minor) {
+fn add_saturating(sum: &mut MinorUnits, amount: MinorUnits) {
     sum.0 = sum.0.saturating_add(amount.0);
 }
 
@@ -128,10 +130,10 @@ fn month_end(month: i32) -> Option<Day> {
 }
 
 /// Returns the figures of the requested months.
-fn figures(book: &Book, query: &PortfolioQuery) -> Vec<Figure> {
+fn monthly_portfolio_totals(book: &Book, query: &PortfolioQuery) -> Vec<CollectionsReportTotal> {
     let Some(last) = query.as_of.or(business_date(book).map(|date| date.0)) else { return Vec::new() };
     let first = month_end(month_number(last).saturating_sub_unsigned(query.months)).unwrap_or(Day::MIN);
-    book.collections().figures((&query.filter, query.by), (first, last), query.as_of.is_none())
+    book.collections().monthly_report_totals((&query.filter, query.by), (first, last), query.as_of.is_none())
 }
 
 /// The part of a row that determines its position: currency, group (numbers in numeric order) and date.
@@ -142,15 +144,15 @@ fn group_key(ledger: u32, group: &str, date: Option<Date>) -> GroupKey {
 }
 
 /// Returns whether a row is of the current month or of one that is closed.
-fn is_complete(month_end: Option<Date>, business_date: Option<Date>) -> bool {
+fn is_current_or_closed_month(month_end: Option<Date>, business_date: Option<Date>) -> bool {
     month_end.is_none_or(|end| business_date.is_some_and(|today| end.0 < today.0))
 }
 
-impl QualityRow {
-    fn of(figure: &Figure) -> Option<Self> {
+impl PortfolioQualityRow {
+    fn of(figure: &CollectionsReportTotal) -> Option<Self> {
         let (amount, ledger, month_end) =
-            (Minor(figure.tally.amount), figure.ledger.get(), figure.month_end.map(Date));
-        let ageing = vec![Minor(0); BUCKETS.len()];
+            (MinorUnits(figure.tally.amount), figure.ledger.get(), figure.month_end.map(Date));
+        let ageing = vec![MinorUnits(0); DAYS_PAST_DUE_BUCKETS.len()];
         let mut row = Self { ledger, group: figure.group.clone(), month_end, ageing, ..Self::default() };
         match figure.measure {
             Measure::Outstanding => {
@@ -172,7 +174,7 @@ impl QualityRow {
         Some(row)
     }
 
-    fn include(&mut self, other: &Self) {
+    fn accumulate(&mut self, other: &Self) {
         self.loans = self.loans.saturating_add(other.loans);
         for (sum, amount) in self.ageing.iter_mut().zip(&other.ageing) {
             add_saturating(sum, *amount);
@@ -186,7 +188,7 @@ impl QualityRow {
 
     fn with_ratios(mut self) -> Self {
         let from_bucket =
-            |bucket: usize| Minor(self.ageing.iter().skip(bucket).map(|amount| amount.0).sum::<i128>());
+            |bucket: usize| MinorUnits(self.ageing.iter().skip(bucket).map(|amount| amount.0).sum::<i128>());
         (self.principal, self.par_30, self.par_90) = (from_bucket(0), from_bucket(2), from_bucket(4));
         self.par_30_percent = percent(self.par_30.0, self.principal.0);
         self.par_90_percent = percent(self.par_90.0, self.principal.0);
@@ -198,35 +200,38 @@ impl QualityRow {
 impl PortfolioQuality {
     /// Calculates the report of a book.
     pub fn of(book: &Book, query: &PortfolioQuery) -> Self {
-        Self::sum(business_date(book), figures(book, query).iter().filter_map(QualityRow::of).collect())
+        Self::from_summed_rows(
+            business_date(book),
+            monthly_portfolio_totals(book, query).iter().filter_map(PortfolioQualityRow::of).collect(),
+        )
     }
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
+        Self::from_summed_rows(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
-    fn sum(business_date: Option<Date>, rows: Vec<QualityRow>) -> Self {
-        let mut sums: BTreeMap<GroupKey, QualityRow> = BTreeMap::new();
-        for row in rows.into_iter().filter(|row| is_complete(row.month_end, business_date)) {
+    fn from_summed_rows(business_date: Option<Date>, rows: Vec<PortfolioQualityRow>) -> Self {
+        let mut sums: BTreeMap<GroupKey, PortfolioQualityRow> = BTreeMap::new();
+        for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
             let key = group_key(row.ledger, &row.group, row.month_end);
-            sums.entry(key).and_modify(|sum| sum.include(&row)).or_insert(row);
+            sums.entry(key).and_modify(|sum| sum.accumulate(&row)).or_insert(row);
         }
-        Self { business_date, rows: sums.into_values().map(QualityRow::with_ratios).collect() }
+        Self { business_date, rows: sums.into_values().map(PortfolioQualityRow::with_ratios).collect() }
     }
 }
 
-impl RollRow {
-    fn of(figure: &Figure) -> Option<Self> {
+impl RollRateRow {
+    fn of(figure: &CollectionsReportTotal) -> Option<Self> {
         let transition = usize::try_from(figure.detail).ok().filter(|_| figure.measure == Measure::Roll)?;
         Some(Self {
             ledger: figure.ledger.get(),
             group: figure.group.clone(),
             month_end: figure.month_end.map(Date),
-            from: (*ROLL_STATES.get(transition / 16)?).to_owned(),
-            to: (*ROLL_STATES.get(transition % 16)?).to_owned(),
+            from: (*ROLL_RATE_STATES.get(transition / 16)?).to_owned(),
+            to: (*ROLL_RATE_STATES.get(transition % 16)?).to_owned(),
             loans: figure.tally.loans,
-            principal: Minor(figure.tally.amount),
+            principal: MinorUnits(figure.tally.amount),
             percent: None,
         })
     }
@@ -235,7 +240,10 @@ impl RollRow {
 impl RollRates {
     /// Calculates the report of a book.
     pub fn of(book: &Book, query: &PortfolioQuery) -> Self {
-        Self::sum(business_date(book), figures(book, query).iter().filter_map(RollRow::of).collect())
+        Self::sum(
+            business_date(book),
+            monthly_portfolio_totals(book, query).iter().filter_map(RollRateRow::of).collect(),
+        )
     }
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
@@ -243,10 +251,10 @@ impl RollRates {
         Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
-    fn sum(business_date: Option<Date>, rows: Vec<RollRow>) -> Self {
-        let index = |state: &str| ROLL_STATES.iter().position(|name| *name == state).unwrap_or_default();
-        let mut buckets: BTreeMap<(GroupKey, usize), BTreeMap<usize, RollRow>> = BTreeMap::new();
-        for row in rows.into_iter().filter(|row| is_complete(row.month_end, business_date)) {
+    fn sum(business_date: Option<Date>, rows: Vec<RollRateRow>) -> Self {
+        let index = |state: &str| ROLL_RATE_STATES.iter().position(|name| *name == state).unwrap_or_default();
+        let mut buckets: BTreeMap<(GroupKey, usize), BTreeMap<usize, RollRateRow>> = BTreeMap::new();
+        for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
             let bucket = buckets.entry((group_key(row.ledger, &row.group, row.month_end), index(&row.from)));
             let transition = bucket.or_default().entry(index(&row.to)).and_modify(|sum| {
                 sum.loans = sum.loans.saturating_add(row.loans);
@@ -258,7 +266,7 @@ impl RollRates {
             let total: i128 = transitions.values().map(|row| row.principal.0).sum();
             transitions
                 .into_values()
-                .map(move |row| RollRow { percent: percent(row.principal.0, total), ..row })
+                .map(move |row| RollRateRow { percent: percent(row.principal.0, total), ..row })
         });
         Self { business_date, rows: rows.collect() }
     }
@@ -266,7 +274,7 @@ impl RollRates {
 
 impl VintagePoint {
     /// Returns the point of a vintage at the end of a month, from all of the vintage's figures.
-    fn of(figures: &[&Figure], month: i32) -> Option<Self> {
+    fn of(figures: &[&CollectionsReportTotal], month: i32) -> Option<Self> {
         let (first, end) = (figures.first()?, month_end(month)?);
         let selected = |measure: Measure, is_cumulative: bool| {
             let is_counted = move |day: Day| day == end || (is_cumulative && day < end);
@@ -275,7 +283,7 @@ impl VintagePoint {
                 .filter(move |figure| figure.measure == measure && figure.month_end.is_some_and(is_counted))
         };
         let total = |measure: Measure, is_cumulative: bool| {
-            Minor(selected(measure, is_cumulative).map(|figure| figure.tally.amount).sum::<i128>())
+            MinorUnits(selected(measure, is_cumulative).map(|figure| figure.tally.amount).sum::<i128>())
         };
         Some(Self {
             ledger: first.ledger.get(),
@@ -304,7 +312,7 @@ impl VintagePoint {
     }
 
     fn is_empty(&self) -> bool {
-        self.loans == 0 && [self.disbursed, self.principal, self.written_off] == [Minor(0); 3]
+        self.loans == 0 && [self.disbursed, self.principal, self.written_off] == [MinorUnits(0); 3]
     }
 
     fn with_ratios(mut self) -> Self {
@@ -320,8 +328,9 @@ impl VintageCurves {
         let today = business_date(book);
         let last_closed = today.map_or(0, |today| month_number(today.0) - 1);
         let last = query.as_of.map_or(last_closed, |day| month_number(day).min(last_closed));
-        let figures = book.collections().figures((&query.filter, query.by), (Day::MIN, Day::MAX), false);
-        let mut vintages: BTreeMap<(u32, &str, i32), Vec<&Figure>> = BTreeMap::new();
+        let figures =
+            book.collections().monthly_report_totals((&query.filter, query.by), (Day::MIN, Day::MAX), false);
+        let mut vintages: BTreeMap<(u32, &str, i32), Vec<&CollectionsReportTotal>> = BTreeMap::new();
         for figure in figures.iter().filter(|figure| figure.measure >= Measure::VintageDisbursed) {
             vintages
                 .entry((figure.ledger.get(), figure.group.as_str(), figure.detail))
@@ -332,17 +341,19 @@ impl VintageCurves {
         for ((_, _, vintage), figures) in &vintages {
             rows.extend((*vintage..=last).filter_map(|month| VintagePoint::of(figures, month)));
         }
-        Self::sum(today, rows)
+        Self::from_summed_points(today, rows)
     }
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
+        Self::from_summed_points(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
-    fn sum(business_date: Option<Date>, rows: Vec<VintagePoint>) -> Self {
+    fn from_summed_points(business_date: Option<Date>, rows: Vec<VintagePoint>) -> Self {
         let mut sums: BTreeMap<(GroupKey, String, u32), VintagePoint> = BTreeMap::new();
-        for row in rows.into_iter().filter(|row| is_complete(Some(row.month_end), business_date)) {
+        for row in
+            rows.into_iter().filter(|row| is_current_or_closed_month(Some(row.month_end), business_date))
+        {
             let key = (group_key(row.ledger, &row.group, None), row.vintage.clone(), row.months_on_book);
             sums.entry(key).and_modify(|sum| sum.include(&row)).or_insert(row);
         }

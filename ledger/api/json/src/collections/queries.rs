@@ -1,11 +1,11 @@
 //! The parameters of work lists and portfolio reports.
 
-use super::operations::label;
-use crate::line::{Field, values};
+use super::operations::parse_officer_or_branch;
+use crate::line::{Field, field_values};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::terms::day;
-use crate::{FieldError, Json, Path, id, integer, parse_id, text, write_text};
-use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkOrder};
+use crate::{FieldError, FieldPath, Json, id, integer, parse_id, text, write_json_string};
+use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkListSortOrder};
 use fen_terms::Day;
 
 /// The maximum number of loans on a page.
@@ -15,7 +15,7 @@ const PAGE_LOANS_DEFAULT: u32 = 50;
 /// The maximum number of days that a list of dues looks ahead.
 pub const DUE_DAYS_MAX: u32 = 366;
 /// The maximum number of earlier month-ends in a report.
-pub const MONTHS_MAX: u32 = 600;
+pub const REPORT_MONTHS_MAX: u32 = 600;
 
 const PRODUCTS_PARAMETER: QueryParameter =
     QueryParameter::new("product_ids", "text", "Products, separated by commas");
@@ -39,7 +39,7 @@ pub struct WorkListQuery {
     /// The minimum outstanding principal, in minor units.
     pub amount_min: u64,
     /// The order.
-    pub sort: WorkOrder,
+    pub sort: WorkListSortOrder,
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
     /// The cursor of the page.
@@ -48,7 +48,7 @@ pub struct WorkListQuery {
 
 /// A request for one page of the loans with an instalment due soon.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct DuesQuery {
+pub struct LoansDueSoonQuery {
     /// The loans to consider.
     pub filter: LoanFilter,
     /// The number of days after the business date to include.
@@ -81,9 +81,9 @@ pub(super) fn page_size(limit: u32) -> u32 {
 fn optional<T>(
     json: Option<&Json>,
     name: &str,
-    read: impl FnOnce(&Json, &Path) -> Result<T, FieldError>,
+    read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Option<T>, FieldError> {
-    json.filter(|json| **json != Json::Null).map(|json| read(json, &Path::Root.field(name))).transpose()
+    json.filter(|json| **json != Json::Null).map(|json| read(json, &FieldPath::Root.field(name))).transpose()
 }
 
 /// Parses a number up to `max`. An absent field is zero.
@@ -92,44 +92,44 @@ fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, Field
     if number <= max {
         Ok(number)
     } else {
-        Err(Path::Root.field(name).error(format!("exceeds the maximum of {max}")))
+        Err(FieldPath::Root.field(name).error(format!("exceeds the maximum of {max}")))
     }
 }
 
 /// Parses one id, or a text with any number of them.
-fn product_ids(json: &Json, path: &Path) -> Result<Vec<u128>, FieldError> {
+fn product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
     let Json::Text(ids) = json else { return Ok(vec![id(json, path)?]) };
     let ids = ids.split(',').map(str::trim).filter(|id| !id.is_empty());
     ids.map(|id| parse_id(id).map_err(|reason| path.error(reason))).collect()
 }
 
-fn filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
+fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
     Ok(LoanFilter {
         product_ids: optional(products, "product_ids", product_ids)?,
-        officer: optional(officer, "officer", label)?,
-        branch: optional(branch, "branch", label)?,
+        officer: optional(officer, "officer", parse_officer_or_branch)?,
+        branch: optional(branch, "branch", parse_officer_or_branch)?,
     })
 }
 
-fn cursor(json: &Json, path: &Path) -> Result<ListCursor, FieldError> {
+fn cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
     text(json, path)?.parse().map_err(|reason: String| path.error(reason))
 }
 
-fn parse_sort_order(json: &Json, path: &Path) -> Result<WorkOrder, FieldError> {
+fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, FieldError> {
     let name = text(json, path)?;
-    WorkOrder::ALL
+    WorkListSortOrder::ALL
         .into_iter()
         .find(|sort| sort.name() == name)
         .ok_or_else(|| path.error("must be days or amount"))
 }
 
-fn group_by(json: &Json, path: &Path) -> Result<GroupBy, FieldError> {
+fn group_by(json: &Json, path: &FieldPath) -> Result<GroupBy, FieldError> {
     let name = text(json, path)?;
     let found = GroupBy::ALL.into_iter().find(|by| by.name() == name);
     found.ok_or_else(|| path.error("must be total, product, officer or branch"))
 }
 
-fn month_end(json: &Json, path: &Path) -> Result<Day, FieldError> {
+fn month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
     Some(day(json, path)?)
         .filter(|day| day.is_month_end())
         .ok_or_else(|| path.error("must be the last day of a month"))
@@ -147,9 +147,9 @@ fn json_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> Strin
     for (name, value) in selection.iter().chain(further) {
         if let Some(value) = value {
             out.push(',');
-            write_text(&mut out, name);
+            write_json_string(&mut out, name);
             out.push(':');
-            write_text(&mut out, value);
+            write_json_string(&mut out, value);
         }
     }
     out
@@ -181,9 +181,9 @@ impl ReportRequest for WorkListQuery {
             "after",
         ];
         let [products, officer, branch, days_min, days_max, amount_min, sort, limit, after] =
-            values(fields, names)?;
+            field_values(fields, names)?;
         Ok(Self {
-            filter: filter([products, officer, branch])?,
+            filter: parse_loan_filter([products, officer, branch])?,
             days_min: parse_bounded(days_min, "days_min", u32::MAX)?,
             days_max: optional(days_max, "days_max", integer::<u32>)?,
             amount_min: optional(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
@@ -206,7 +206,7 @@ impl ReportRequest for WorkListQuery {
     }
 }
 
-impl ReportRequest for DuesQuery {
+impl ReportRequest for LoansDueSoonQuery {
     const FORM: ReportParameters = ReportParameters::Query(&[
         PRODUCTS_PARAMETER,
         OFFICER_PARAMETER,
@@ -222,9 +222,9 @@ impl ReportRequest for DuesQuery {
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
         let [products, officer, branch, days, limit, after] =
-            values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
+            field_values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
         Ok(Self {
-            filter: filter([products, officer, branch])?,
+            filter: parse_loan_filter([products, officer, branch])?,
             days: parse_bounded(days, "days", DUE_DAYS_MAX)?,
             limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
             after: optional(after, "after", cursor)?,
@@ -253,12 +253,12 @@ impl ReportRequest for PortfolioQuery {
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
         let [products, officer, branch, by, as_of, months] =
-            values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
+            field_values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
         Ok(Self {
-            filter: filter([products, officer, branch])?,
+            filter: parse_loan_filter([products, officer, branch])?,
             by: optional(by, "by", group_by)?.unwrap_or_default(),
             as_of: optional(as_of, "as_of", month_end)?,
-            months: parse_bounded(months, "months", MONTHS_MAX)?,
+            months: parse_bounded(months, "months", REPORT_MONTHS_MAX)?,
         })
     }
 

@@ -1,13 +1,13 @@
 //! Parses the operations on takings loans and security, and writes their fields to the change feed.
 
 use crate::fields::parse_each;
-use crate::terms::{Fields, day, percent};
+use crate::terms::{ObjectFields, day, percent};
 use crate::write::append;
-use crate::{FieldError, Json, Path, id, integer, list, money, text};
+use crate::{FieldError, FieldPath, Json, id, integer, list, parse_minor_units, text};
 use fen_book::loan::money::MONEY_MAX;
 use fen_book::microfinance::{
-    CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, MicrofinanceStatus,
-    TakingsTerms,
+    CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, MicrofinanceStatus,
+    ProvisionCoverPolicy, TakingsTerms,
 };
 use fen_book::operations::WriteOperation as Op;
 use fen_book::{AccountId, Amount};
@@ -16,9 +16,9 @@ use std::fmt::Write as _;
 
 /// Parses the fields of an operation other than `account_id` and `effective_on`.
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
-pub(crate) fn microfinance(op: Op, fields: &Fields) -> Result<Action, FieldError> {
+pub(crate) fn parse_microfinance_action(op: Op, fields: &ObjectFields) -> Result<Action, FieldError> {
     let number = |name: &str| fields.required(name, id);
-    let amount = |name: &str| fields.required(name, money).map(Amount::new);
+    let amount = |name: &str| fields.required(name, parse_minor_units).map(Amount::new);
     let loan = || number("loan_id");
     let guarantor = || number("guarantor_account_id").map(AccountId::new);
     let owner = || {
@@ -26,9 +26,11 @@ pub(crate) fn microfinance(op: Op, fields: &Fields) -> Result<Action, FieldError
         specified.map_or_else(|| number("account_id"), Ok).map(AccountId::new)
     };
     Ok(match op {
-        Op::DisburseTakingsLoan => {
-            Action::Disburse { loan_id: loan()?, product_id: number("product_id")?, terms: terms(fields)? }
-        }
+        Op::DisburseTakingsLoan => Action::Disburse {
+            loan_id: loan()?,
+            product_id: number("product_id")?,
+            terms: parse_takings_terms(fields)?,
+        },
         Op::RepayTakingsLoan => {
             Action::Repay { id: number("id")?, loan_id: loan()?, amount: amount("amount")? }
         }
@@ -66,16 +68,16 @@ pub(crate) fn microfinance(op: Op, fields: &Fields) -> Result<Action, FieldError
     })
 }
 
-fn terms(fields: &Fields) -> Result<TakingsTerms, FieldError> {
-    let minimum = fields.optional("minimum", money)?;
+fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError> {
+    let minimum = fields.optional("minimum", parse_minor_units)?;
     let terms = TakingsTerms {
-        amount: Amount::new(fields.required("amount", money)?),
-        fee: Amount::new(fields.required("fee", money)?),
+        amount: Amount::new(fields.required("amount", parse_minor_units)?),
+        fee: Amount::new(fields.required("fee", parse_minor_units)?),
         share: fields.required("share", percent)?,
         final_on: fields.required("final_on", day)?,
         minimum: Amount::new(minimum.unwrap_or(0)),
         period_days: fields.optional("period_days", integer)?.unwrap_or(30),
-        yearly_takings: Amount::new(fields.optional("yearly_takings", money)?.unwrap_or(0)),
+        yearly_takings: Amount::new(fields.optional("yearly_takings", parse_minor_units)?.unwrap_or(0)),
         year_days: fields.optional("year_days", integer)?.unwrap_or(365),
         sale_code: fields.optional("sale_code", integer)?.unwrap_or(0),
     };
@@ -96,19 +98,19 @@ fn terms(fields: &Fields) -> Result<TakingsTerms, FieldError> {
     }
 }
 
-fn parse_cover_policy(fields: &Fields) -> Result<CoverPolicy, FieldError> {
+fn parse_cover_policy(fields: &ObjectFields) -> Result<ProvisionCoverPolicy, FieldError> {
     let weight = |name: &str| match fields.optional(name, percent)? {
         Some(weight) if weight.exceeds_hundred() => Err(fields.path_of(name).error("must be at most 100")),
         weight => Ok(weight.unwrap_or(Percent::ZERO)),
     };
-    Ok(CoverPolicy {
+    Ok(ProvisionCoverPolicy {
         guarantee: weight("guarantee_weight")?,
         collateral: weight("collateral_weight")?,
         group: weight("group_weight")?,
     })
 }
 
-fn parse_collateral_kind(json: &Json, path: &Path) -> Result<CollateralKind, FieldError> {
+fn parse_collateral_kind(json: &Json, path: &FieldPath) -> Result<CollateralKind, FieldError> {
     let name = text(json, path)?;
     CollateralKind::from_name(name).ok_or_else(|| {
         let names: Vec<&str> = CollateralKind::ALL.iter().map(|kind| kind.name()).collect();
@@ -116,7 +118,7 @@ fn parse_collateral_kind(json: &Json, path: &Path) -> Result<CollateralKind, Fie
     })
 }
 
-fn parse_group_members(json: &Json, path: &Path) -> Result<Vec<AccountId>, FieldError> {
+fn parse_group_members(json: &Json, path: &FieldPath) -> Result<Vec<AccountId>, FieldError> {
     if list(json, path)?.len() >= GROUP_MEMBERS_MAX {
         return Err(
             path.error(format!("a group has at most {GROUP_MEMBERS_MAX} members, including its leader"))
@@ -157,7 +159,7 @@ pub(crate) fn write_microfinance(out: &mut String, action: &Action) {
             let members: Vec<String> = members.iter().map(|member| format!("\"{member}\"")).collect();
             append!(out, ",\"members\":[{}]", members.join(","));
         }
-        Action::SetCoverPolicy { policy: CoverPolicy { guarantee, collateral, group }, .. } => {
+        Action::SetCoverPolicy { policy: ProvisionCoverPolicy { guarantee, collateral, group }, .. } => {
             append!(out, ",\"guarantee_weight\":\"{guarantee}\",\"collateral_weight\":\"{collateral}\"");
             append!(out, ",\"group_weight\":\"{group}\"");
         }

@@ -1,6 +1,6 @@
 //! The responses to queries about takings loans and security.
 
-use crate::responses::{Date, Id, Minor, responses};
+use crate::responses::{Date, Id, MinorUnits, responses};
 use fen_book::loan::view::LoanState;
 use fen_book::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, PledgeView, SecurityView, TakingsSummary, TakingsView,
@@ -16,33 +16,33 @@ responses! {
         state: String as LoanState = state_of(&loan.summary).name().to_owned(),
         disbursed_on: Date = Date(loan.summary.disbursed_on),
         final_on: Date = Date(loan.terms.final_on),
-        amount: Minor = Minor(loan.summary.amount.get()),
-        fee: Minor = Minor(loan.terms.fee.get().cast_signed()),
+        amount: MinorUnits = MinorUnits(loan.summary.amount.get()),
+        fee: MinorUnits = MinorUnits(loan.terms.fee.get().cast_signed()),
         /// The share of each sale, in percent.
         share: String as decimal = loan.terms.share.to_string(),
         /// The minimum repayment per period.
-        minimum: Minor = Minor(loan.terms.minimum.get().cast_signed()),
+        minimum: MinorUnits = MinorUnits(loan.terms.minimum.get().cast_signed()),
         period_days: u16 = loan.terms.period_days,
-        repaid: Minor = Minor(loan.summary.repaid.get()),
+        repaid: MinorUnits = MinorUnits(loan.summary.repaid.get()),
         /// The amount plus the fee, less the total repaid. A write-off does not change it.
-        owed: Minor = Minor(loan.summary.owed.get()),
+        owed: MinorUnits = MinorUnits(loan.summary.owed.get()),
         /// The amount owed less the unearned fee, or zero after a write-off.
-        principal: Minor = Minor(loan.summary.principal.get()),
-        fee_earned: Minor,
-        overdue: Minor = Minor(loan.summary.overdue.get()),
+        principal: MinorUnits = MinorUnits(loan.summary.principal.get()),
+        fee_earned: MinorUnits,
+        overdue: MinorUnits = MinorUnits(loan.summary.overdue.get()),
         days_past_due: u32 = loan.summary.days_past_due,
         class: String as LoanClass = loan.summary.class.name().to_owned(),
         stage: u8 = loan.summary.stage,
         /// The provision before any relief from cover.
-        provision: Minor = Minor(loan.summary.provision.get()),
+        provision: MinorUnits = MinorUnits(loan.summary.provision.get()),
         /// The amount that was owed at the write-off.
-        written_off: Minor,
-        recovered: Minor = Minor(loan.summary.recovered.get()),
+        written_off: MinorUnits,
+        recovered: MinorUnits = MinorUnits(loan.summary.recovered.get()),
         next_due_on: Option<Date> = loan.summary.next_due.map(|(on, _)| Date(on)),
         /// The amount that must still be repaid by the next due date, without arrears.
-        next_due: Minor = Minor(loan.summary.next_due.map_or(0, |(_, amount)| amount.get())),
+        next_due: MinorUnits = MinorUnits(loan.summary.next_due.map_or(0, |(_, amount)| amount.get())),
         /// The expected daily payment.
-        expected_payment: Minor,
+        expected_payment: MinorUnits,
         expected_payments: u32,
         /// The effective daily interest rate, as a fraction.
         daily_rate: String as decimal = format!("{}.{:08}", loan.daily_rate / 100_000_000, loan.daily_rate % 100_000_000),
@@ -56,11 +56,11 @@ responses! {
     struct GuaranteeResponse of |guarantee: &GuaranteeView| {
         loan_id: Id,
         guarantor_account_id: Id,
-        amount: Minor,
+        amount: MinorUnits,
         /// The amount currently on hold.
-        held: Minor,
+        held: MinorUnits,
         /// The amount that the guarantor has paid.
-        called: Minor,
+        called: MinorUnits,
     }
 
     /// A pledge of collateral for a loan.
@@ -68,9 +68,9 @@ responses! {
         loan_id: Id,
         owner_account_id: Id,
         collateral_id: Id,
-        amount: Minor,
+        amount: MinorUnits,
         /// The part that the item's value covers; zero once the loan is repaid.
-        cover: Minor,
+        cover: MinorUnits,
     }
 
     /// The security of a loan.
@@ -79,38 +79,38 @@ responses! {
         product_id: Id,
         account_id: Id,
         ledger: u32,
-        principal: Minor,
+        principal: MinorUnits,
         /// The amount for which security can be called.
-        overdue: Minor,
+        overdue: MinorUnits,
         /// The guarantors' held savings plus the cover from collateral.
-        secured: Minor,
+        secured: MinorUnits,
         /// The secured amount in percent of the principal.
-        coverage: Option<String> as decimal = coverage_of(security),
+        coverage: Option<String> as decimal = security_coverage_percent(security),
         /// The part of the principal that the product exempts from provisioning.
-        recognised: Minor,
+        recognised: MinorUnits,
         /// The posted reduction of the provision.
-        provision_relief: Minor,
+        provision_relief: MinorUnits,
         guarantees: Vec<GuaranteeResponse>,
         pledges: Vec<PledgeResponse>,
         group_leader_account_id: Option<Id>,
         /// The amount that the group has paid.
-        group_called: Minor,
+        group_called: MinorUnits,
     }
 
     /// A valuation of collateral.
-    struct ValuationResponse {
+    struct CollateralValuationResponse {
         on: Date,
-        value: Minor,
+        value: MinorUnits,
     }
 
     /// An item of collateral.
     struct CollateralResponse of |item: &CollateralView| {
         collateral_id: Id,
         kind: String as CollateralKind,
-        value: Minor,
+        value: MinorUnits,
         /// The amount pledged for loans that are still owed.
-        pledged: Minor,
-        valuations: Vec<ValuationResponse> = valuations_of(item),
+        pledged: MinorUnits,
+        valuations: Vec<CollateralValuationResponse> = valuations_of(item),
         pledges: Vec<PledgeResponse>,
     }
 
@@ -133,12 +133,14 @@ fn state_of(loan: &TakingsSummary) -> LoanState {
     }
 }
 
-fn coverage_of(security: &SecurityView) -> Option<String> {
+fn security_coverage_percent(security: &SecurityView) -> Option<String> {
     let hundredths = security.secured.get().saturating_mul(10_000).checked_div(security.principal.get())?;
     Some(format!("{}.{:02}", hundredths / 100, hundredths % 100))
 }
 
-fn valuations_of(item: &CollateralView) -> Vec<ValuationResponse> {
+fn valuations_of(item: &CollateralView) -> Vec<CollateralValuationResponse> {
     let valuations = item.valuations.iter();
-    valuations.map(|(on, value)| ValuationResponse { on: Date(*on), value: Minor(value.get()) }).collect()
+    valuations
+        .map(|(on, value)| CollateralValuationResponse { on: Date(*on), value: MinorUnits(value.get()) })
+        .collect()
 }

@@ -4,7 +4,7 @@
 //! most tools, so they are decimal strings, as in all of Fen's JSON. In a cluster, record numbers are per
 //! shard. A standalone ledger in a directory is shard 0.
 
-use super::date;
+use super::format_business_date;
 use fen_book::Account;
 use fen_ledger::export::{ExportLine, RecordKind};
 
@@ -55,7 +55,7 @@ pub fn kind(line: &ExportLine) -> &'static str {
 }
 
 /// Returns the row for a transfer record.
-pub fn transfer(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
+pub fn transfer_row(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
     let record = &line.record;
     [
         line.number.to_string(),
@@ -66,8 +66,8 @@ pub fn transfer(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.len(
         record.amount.get().to_string(),
         record.ledger.get().to_string(),
         record.code.get().to_string(),
-        date(line.booked_on),
-        date(line.value_on),
+        format_business_date(line.booked_on),
+        format_business_date(line.value_on),
         record.timestamp.get().to_string(),
         record.pending_id.to_string(),
         record.timeout.get().to_string(),
@@ -80,7 +80,7 @@ pub fn transfer(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.len(
 }
 
 /// Returns the row for an account.
-pub fn account(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
+pub fn account_row(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
     [
         account.id.to_string(),
         account.ledger.get().to_string(),

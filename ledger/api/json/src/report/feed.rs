@@ -8,7 +8,7 @@ use crate::agreements::write_agreement;
 use crate::loans::write_loan_command;
 use crate::reply::JsonResponse as _;
 use crate::write::{append, write_date};
-use crate::write_text;
+use crate::write_json_string;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
@@ -18,7 +18,7 @@ use fen_ledger::Change;
 use std::fmt::Write as _;
 
 /// Appends one line with a change and the feed position after it.
-pub fn change(out: &mut String, position: &str, change: &Change) {
+pub fn write_change_line(out: &mut String, position: &str, change: &Change) {
     let (kind, field) = match change {
         Change::Opened(_) => ("opened", "account"),
         Change::Transfer(_) => ("transfer", "transfer"),
@@ -27,7 +27,7 @@ pub fn change(out: &mut String, position: &str, change: &Change) {
         Change::Applied(_) => ("applied", "command"),
     };
     out.push_str("{\"position\":");
-    write_text(out, position);
+    write_json_string(out, position);
     append!(out, ",\"change\":\"{kind}\",\"{field}\":");
     match change {
         Change::Opened(account) => account.write(out),
@@ -79,10 +79,10 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
                 write_agreement(out, order, non_money.day);
             }
         }
-        Ok(Applied::File(order)) => write_file(out, &order),
+        Ok(Applied::File(order)) => write_payment_file_command(out, &order),
         Ok(Applied::Caller(name)) => {
             out.push_str(",\"op\":\"caller\",\"who\":");
-            write_text(out, &name);
+            write_json_string(out, &name);
         }
         // The grants are already JSON.
         Ok(Applied::Grants(grants)) => append!(out, ",\"op\":\"grants\",\"grants\":{grants}"),
@@ -95,20 +95,20 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
     out.push_str("\"}");
 }
 
-fn write_file(out: &mut String, order: &BatchOrder) {
+fn write_payment_file_command(out: &mut String, order: &BatchOrder) {
     append!(out, ",\"op\":\"batch\",\"file\":\"{:032x}\",\"order\":", order.key());
     match order {
         BatchOrder::Enter(file) => {
             out.push_str("\"enter\",\"message_id\":");
-            write_text(out, &file.message_id);
+            write_json_string(out, &file.message_id);
             out.push_str(",\"initiator\":");
-            write_text(out, &file.initiator);
+            write_json_string(out, &file.initiator);
             append!(out, ",\"items\":{},\"sum\":\"{}\"", file.items, file.sum);
         }
         BatchOrder::Release { by, .. } | BatchOrder::Cancel { by, .. } => {
             let is_release = matches!(order, BatchOrder::Release { .. });
             out.push_str(if is_release { "\"release\",\"by\":" } else { "\"cancel\",\"by\":" });
-            write_text(out, by);
+            write_json_string(out, by);
         }
         BatchOrder::Report { progress, .. } => {
             append!(out, "\"report\",\"taken\":{},\"refused\":{}", progress.taken, progress.refused);
@@ -122,16 +122,16 @@ fn write_file(out: &mut String, order: &BatchOrder) {
         }
         BatchOrder::Instruct(instruction) => {
             out.push_str("\"instruct\",\"name\":");
-            write_text(out, &instruction.name);
+            write_json_string(out, &instruction.name);
             let amount = instruction.amount.map_or_else(|| "due".to_owned(), |amount| amount.to_string());
             append!(out, ",\"amount\":\"{amount}\"");
             write_date(out, "first_on", instruction.first_on);
         }
         BatchOrder::Withdraw { name, by } => {
             out.push_str("\"withdraw\",\"name\":");
-            write_text(out, name);
+            write_json_string(out, name);
             out.push_str(",\"by\":");
-            write_text(out, by);
+            write_json_string(out, by);
         }
         BatchOrder::Begin { day } => {
             out.push_str("\"begin\"");
@@ -141,11 +141,11 @@ fn write_file(out: &mut String, order: &BatchOrder) {
 }
 
 /// Appends one line with an inclusive range of unreadable records and the feed position after it.
-pub fn gap(out: &mut String, position: &str, records: (u64, u64), reason: &str) {
+pub fn write_gap_line(out: &mut String, position: &str, records: (u64, u64), reason: &str) {
     out.push_str("{\"position\":");
-    write_text(out, position);
+    write_json_string(out, position);
     write!(out, ",\"gap\":{{\"records\":\"{} to {}\",\"reason\":", records.0, records.1)
         .expect("writing to a string cannot fail");
-    write_text(out, reason);
+    write_json_string(out, reason);
     out.push_str("}}\n");
 }

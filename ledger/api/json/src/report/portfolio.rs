@@ -1,8 +1,8 @@
 //! The loan portfolio report in JSON.
 
-use super::models::ModelReport;
+use super::models::CreditModelReport;
 use crate::reply::to_json;
-use crate::responses::{Date, Id, Minor, ToResponse as _, responses};
+use crate::responses::{Date, Id, MinorUnits, ToResponse as _, responses};
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
 use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
@@ -13,7 +13,7 @@ responses! {
     struct PortfolioResponse {
         as_of: Option<Date>,
         products: Vec<ProductPortfolioResponse>,
-        models: Vec<ModelReport> [default, skip_serializing_if = "Vec::is_empty"],
+        models: Vec<CreditModelReport> [default, skip_serializing_if = "Vec::is_empty"],
     }
 
     /// The loans of one product.
@@ -21,41 +21,41 @@ responses! {
         product_id: Id,
         ledger: u32,
         approved: u64,
-        open: SliceResponse,
+        open: LoanSubsetTotalsResponse,
         borrowers: u64,
         closed: u64,
-        given_up: SliceResponse,
-        recovered: Minor,
-        sold: SliceResponse,
+        given_up: LoanSubsetTotalsResponse,
+        recovered: MinorUnits,
+        sold: LoanSubsetTotalsResponse,
         drawn_loans: u64,
-        drawn: Minor,
+        drawn: MinorUnits,
         first_time_loans: u64,
-        first_time_drawn: Minor,
-        non_performing: Minor = product.non_performing().to_response(),
+        first_time_drawn: MinorUnits,
+        non_performing: MinorUnits = product.non_performing().to_response(),
         non_performing_parts_per_million: Option<u64> = non_performing_ppm(product),
-        non_accrual: SliceResponse,
-        classes: BTreeMap<String, SliceResponse> =
+        non_accrual: LoanSubsetTotalsResponse,
+        classes: BTreeMap<String, LoanSubsetTotalsResponse> =
             slices_by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
-        stages: BTreeMap<String, SliceResponse> =
+        stages: BTreeMap<String, LoanSubsetTotalsResponse> =
             slices_by_name(["1", "2", "3"].into_iter(), &product.stages),
         ageing: Vec<AgeingResponse> = ageing(&product.ageing),
         vintages: Vec<VintageResponse> = product.vintages.iter().map(vintage).collect(),
         funders: Vec<FunderResponse>,
-        subsidy_billed: Minor,
-        compensation_billed: Minor,
+        subsidy_billed: MinorUnits,
+        compensation_billed: MinorUnits,
     }
 
     /// Totals for a subset of the loans.
-    struct SliceResponse of |slice: &Slice| {
+    struct LoanSubsetTotalsResponse of |slice: &Slice| {
         loans: u64,
-        principal: Minor,
-        provision: Minor,
+        principal: MinorUnits,
+        provision: MinorUnits,
     }
 
     /// Loans grouped by days past due.
     struct AgeingResponse {
         days_past_due: String,
-        slice: SliceResponse [flatten],
+        slice: LoanSubsetTotalsResponse [flatten],
     }
 
     /// Loans grouped by the month of their first draw.
@@ -63,25 +63,25 @@ responses! {
         /// In the form 2026-03
         month: String = String::new(),
         loans: u64,
-        drawn: Minor,
-        principal: Minor,
-        principal_past_due_30: Minor,
-        principal_past_due_90: Minor,
-        written_off: Minor,
+        drawn: MinorUnits,
+        principal: MinorUnits,
+        principal_past_due_30: MinorUnits,
+        principal_past_due_90: MinorUnits,
+        written_off: MinorUnits,
     }
 
     /// The exposure of a party that funds a share of the loans.
     struct FunderResponse of |funder: &(u128, Money)| {
         id: Id = Id(funder.0),
-        at_stake: Minor = funder.1.to_response(),
+        at_stake: MinorUnits = funder.1.to_response(),
     }
 }
 
 fn slices_by_name<'a>(
     names: impl Iterator<Item = &'a str>,
     slices: &[Slice],
-) -> BTreeMap<String, SliceResponse> {
-    names.map(str::to_owned).zip(slices.iter().map(SliceResponse::from)).collect()
+) -> BTreeMap<String, LoanSubsetTotalsResponse> {
+    names.map(str::to_owned).zip(slices.iter().map(LoanSubsetTotalsResponse::from)).collect()
 }
 
 fn ageing(slices: &[Slice]) -> Vec<AgeingResponse> {
@@ -103,12 +103,12 @@ fn non_performing_ppm(product: &ProductPortfolio) -> Option<u64> {
 }
 
 /// Formats the portfolio as one JSON object.
-pub fn portfolio(portfolio: &Portfolio) -> String {
+pub fn format_portfolio(portfolio: &Portfolio) -> String {
     portfolio_with_models(portfolio, &[])
 }
 
 /// Formats the portfolio together with the credit models that decided its loans.
-pub fn portfolio_with_models(portfolio: &Portfolio, models: &[ModelReport]) -> String {
+pub fn portfolio_with_models(portfolio: &Portfolio, models: &[CreditModelReport]) -> String {
     to_json(&PortfolioResponse {
         models: models.to_vec(),
         as_of: portfolio.as_of.and_then(Date::of),

@@ -7,22 +7,24 @@
 //! An in-process ledger and a cluster return the same results: a gateway forwards the request line to the
 //! shards and merges their results.
 
-use super::models::{self, ModelReport};
+use super::models::{self, CreditModelReport};
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::collections::{
-    CollectionCase, DuesQuery, LoanFilter, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves,
-    WorkList, WorkListQuery,
+    CollectionCase, LoanFilter, LoansDueSoonQuery, PortfolioQuality, PortfolioQuery, RollRates,
+    VintageCurves, WorkList, WorkListQuery,
 };
 use crate::decisions::DecisionResponse;
-use crate::line::{Field, ids, single_field, values};
-use crate::loan_queries::{LoanPreviewResponse, LoanQuoteResponse, PreviewRequest, QuoteRequest};
+use crate::line::{Field, field_values, parse_lookup_ids, single_field};
+use crate::loan_queries::{
+    LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
+};
 use crate::loan_reply::{LoanResponse, LoanSummary};
 use crate::microfinance::{AccountSecurityResponse, LoanSecurityResponse, TakingsLoanResponse};
 use crate::receivables::ReceivableResponse;
 use crate::reply::{RawJson, to_json};
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::responses::HasSchema;
-use crate::{FieldError, Path, id, object, parse, required, text};
+use crate::{FieldError, FieldPath, id, object, parse, required, text};
 use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, Book};
 use serde::{Deserialize, Serialize};
@@ -163,7 +165,7 @@ macro_rules! reports {
 
             /// Returns the account whose home shard alone serves the report, or `None` if all shards are
             /// queried.
-            pub fn home(&self) -> Option<AccountId> {
+            pub fn routing_account(&self) -> Option<AccountId> {
                 match self {
                     $(Self::$name($request) => $request.account().filter(|_| $join.is_home_shard_only),)*
                 }
@@ -178,7 +180,7 @@ macro_rules! reports {
             }
 
             /// Formats the report as a request line.
-            pub fn line(&self) -> String {
+            pub fn to_request_line(&self) -> String {
                 let fields = match self {
                     $(Self::$name($request) => $request.to_json_fields(),)*
                 };
@@ -186,7 +188,7 @@ macro_rules! reports {
             }
 
             /// Splits the request into several, each with a bounded number of ids.
-            pub fn in_parts(self, most: usize) -> Vec<Self> {
+            pub fn split_by_ids(self, most: usize) -> Vec<Self> {
                 match self {
                     $(Self::$name($request) => $request.split(most).into_iter().map(Self::$name).collect(),)*
                 }
@@ -194,7 +196,7 @@ macro_rules! reports {
 
             /// Computes the results from a book.
             #[allow(unused_variables, reason = "some reports have no parameters")]
-            pub fn answer(&self, book: &Book) -> ReportResults {
+            pub fn compute_results(&self, book: &Book) -> ReportResults {
                 match self {
                     $(Self::$name($request) => {
                         let $book = book;
@@ -207,7 +209,7 @@ macro_rules! reports {
             ///
             /// # Errors
             /// Returns an error if a response cannot be parsed.
-            pub fn answers(&self, replies: &[String]) -> serde_json::Result<ReportResults> {
+            pub fn parse_responses(&self, replies: &[String]) -> serde_json::Result<ReportResults> {
                 match self {
                     $(Self::$name { .. } => parse_results(replies).map(ReportResults::$name),)*
                 }
@@ -217,7 +219,7 @@ macro_rules! reports {
             ///
             /// # Errors
             /// Returns an error if a shard's result cannot be parsed.
-            pub fn join(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<RawJson>>> {
+            pub fn merge_shard_results(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<RawJson>>> {
                 let joined = match self {
                     $(Self::$name { .. } => ($join.join)(parts),)*
                 };
@@ -227,7 +229,7 @@ macro_rules! reports {
 
         impl ReportResults {
             /// Serializes each result as JSON.
-            pub fn documents(&self) -> Vec<Option<RawJson>> {
+            pub fn to_json_documents(&self) -> Vec<Option<RawJson>> {
                 match self {
                     $(Self::$name(found) => found.iter().map(|found| found.as_ref().map(document)).collect(),)*
                 }
@@ -239,23 +241,23 @@ macro_rules! reports {
 reports! {
     /// The current or most recent deposit of each account.
     "lookup_deposits" "/v1/deposits/{id}" Account
-    Deposits(ids: Vec<AccountId>) -> DepositResponse, BY_ID, |book| lookup_each(ids, |id| book.deposit(*id));
+    Deposits(ids: Vec<AccountId>) -> DepositResponse, MERGE_BY_ID, |book| lookup_each(ids, |id| book.deposit(*id));
 
     /// The spending rules, holds and customer restrictions of each account.
     "lookup_rules" "/v1/accounts/{id}/rules" Account
-    Rules(ids: Vec<AccountId>) -> AgreementsResponse, BY_ID, |book| ids.iter().map(|id| AgreementsResponse::of(book, *id)).collect();
+    Rules(ids: Vec<AccountId>) -> AgreementsResponse, MERGE_BY_ID, |book| ids.iter().map(|id| AgreementsResponse::of(book, *id)).collect();
 
     /// Loans as of the business date, with their instalments.
     "lookup_loans" "/v1/loans/{what}" Loan
-    Loans(ids: Vec<LoanId>) -> LoanResponse, BY_ID, |book| ids.iter().map(|id| LoanResponse::of(book, *id)).collect();
+    Loans(ids: Vec<LoanId>) -> LoanResponse, MERGE_BY_ID, |book| ids.iter().map(|id| LoanResponse::of(book, *id)).collect();
 
     /// The amount that settles a loan on the business date or a later date.
     "quote_loan" "/v1/loans/{what}/quote" Loan
-    LoanQuote(request: QuoteRequest) -> LoanQuoteResponse, BY_ID, |book| vec![request.evaluate(book)];
+    LoanQuote(request: PayoffQuoteRequest) -> LoanQuoteResponse, MERGE_BY_ID, |book| vec![request.evaluate(book)];
 
     /// A loan as a rescheduling would leave it. Nothing is changed.
     "preview_reschedule" "/v1/loans/{what}/preview" Loan
-    LoanPreview(request: PreviewRequest) -> LoanPreviewResponse, BY_ID, |book| vec![request.evaluate(book)];
+    LoanPreview(request: ReschedulePreviewRequest) -> LoanPreviewResponse, MERGE_BY_ID, |book| vec![request.evaluate(book)];
 
     /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
@@ -267,7 +269,7 @@ reports! {
 
     /// Loans that are repaid from takings, as of the business date.
     "lookup_takings_loans" "/v1/takings-loans/{id}" Loan
-    TakingsLoans(ids: Vec<LoanId>) -> TakingsLoanResponse, BY_ID, |book| {
+    TakingsLoans(ids: Vec<LoanId>) -> TakingsLoanResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.takings_loan(*id))
     };
 
@@ -279,7 +281,7 @@ reports! {
 
     /// The guarantees, pledges and group of each loan, with its coverage.
     "lookup_loan_security" "/v1/loan-security/{id}" Loan
-    LoanSecurity(ids: Vec<LoanId>) -> LoanSecurityResponse, BY_ID, |book| {
+    LoanSecurity(ids: Vec<LoanId>) -> LoanSecurityResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.loan_security(*id))
     };
 
@@ -291,13 +293,13 @@ reports! {
 
     /// Credit decisions.
     "lookup_decisions" "/v1/decisions/{id}" Decision
-    Decisions(ids: Vec<u128>) -> DecisionResponse, BY_ID, |book| {
+    Decisions(ids: Vec<u128>) -> DecisionResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.decisions().get(*id))
     };
 
     /// The performance of each credit model.
     "lookup_models" "/v1/models" Model
-    Models(nothing: ()) -> ModelReport, BY_MODEL, |book| convert_all(&book.model_performance());
+    Models(nothing: ()) -> CreditModelReport, MERGE_BY_MODEL, |book| convert_all(&book.model_performance());
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
@@ -323,7 +325,7 @@ reports! {
 
     /// Receivables with the amount owed and their current and former holders.
     "lookup_receivables" "/v1/receivables/{id}" Receivable
-    Receivables(ids: Vec<u128>) -> ReceivableResponse, BY_ID, |book| {
+    Receivables(ids: Vec<u128>) -> ReceivableResponse, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.receivable(*id))
     };
 
@@ -335,15 +337,15 @@ reports! {
 
     /// One page of the overdue loans, most days past due or largest outstanding principal first.
     "get_work_list" "/v1/collections/work-list" Loan
-    OverdueLoans(query: WorkListQuery) -> WorkList, BY_CURSOR, |book| vec![Some(WorkList::overdue(book, query))];
+    OverdueLoans(query: WorkListQuery) -> WorkList, MERGE_BY_CURSOR, |book| vec![Some(WorkList::overdue_loans_page(book, query))];
 
     /// One page of the loans with an instalment due in the next days, earliest first.
     "get_dues" "/v1/collections/dues" Loan
-    Dues(query: DuesQuery) -> WorkList, BY_CURSOR, |book| vec![Some(WorkList::dues(book, query))];
+    Dues(query: LoansDueSoonQuery) -> WorkList, MERGE_BY_CURSOR, |book| vec![Some(WorkList::due_soon_loans_page(book, query))];
 
     /// The arrears, officer, branch, reminders and promises to pay of each loan.
     "lookup_collection_cases" "/v1/collections/cases/{id}" Loan
-    CollectionCases(ids: Vec<LoanId>) -> CollectionCase, BY_ID, |book| {
+    CollectionCases(ids: Vec<LoanId>) -> CollectionCase, MERGE_BY_ID, |book| {
         lookup_each(ids, |id| book.collections().case(*id))
     };
 
@@ -378,10 +380,10 @@ impl Report {
     /// # Errors
     /// Returns an error if the line does not request a report that this release supports.
     pub fn from_line(line: &str) -> Result<Self, FieldError> {
-        let json = parse(line).map_err(|error| Path::Root.error(error.to_string()))?;
-        let fields = object(&json, &Path::Root)?;
-        let op = required(fields.iter().find(|(name, _)| name == "op"), &Path::Root, "op")?;
-        let path = Path::Root.field("op");
+        let json = parse(line).map_err(|error| FieldPath::Root.error(error.to_string()))?;
+        let fields = object(&json, &FieldPath::Root)?;
+        let op = required(fields.iter().find(|(name, _)| name == "op"), &FieldPath::Root, "op")?;
+        let path = FieldPath::Root.field("op");
         Self::read(text(&op.1, &path)?, fields)
             .unwrap_or_else(|| Err(path.error("is not a report that this node supports")))
     }
@@ -417,18 +419,18 @@ struct MergeStrategy {
 }
 
 /// Merges by position. Each id is on at most one shard.
-const BY_ID: MergeStrategy = MergeStrategy { join: merge_by_id, is_home_shard_only: false };
+const MERGE_BY_ID: MergeStrategy = MergeStrategy { join: merge_by_id, is_home_shard_only: false };
 /// Concatenates the results of all shards.
 const CONCATENATE: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: false };
 /// Uses only the results of the account's home shard.
 const HOME_SHARD_ONLY: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: true };
 /// Merges by model, because a model's decisions are stored on its customers' shards.
-const BY_MODEL: MergeStrategy = MergeStrategy { join: merge_by_model, is_home_shard_only: false };
+const MERGE_BY_MODEL: MergeStrategy = MergeStrategy { join: merge_by_model, is_home_shard_only: false };
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
 const NEWEST_VERSION: MergeStrategy = MergeStrategy { join: keep_newest_versions, is_home_shard_only: false };
 /// Takes the first page of the shards' pages.
-const BY_CURSOR: MergeStrategy =
+const MERGE_BY_CURSOR: MergeStrategy =
     MergeStrategy { join: |parts| merge_single_results(parts, WorkList::merge), is_home_shard_only: false };
 /// Adds the rows of the shards, as do the next two.
 const SUM_QUALITY: MergeStrategy = MergeStrategy {
@@ -474,8 +476,8 @@ fn concatenate(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>>
     reason = "shares a signature with merge functions that consume their input"
 )]
 fn merge_by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
-    let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
-    models::join(parts.collect::<Result<Vec<_>, _>>()?)
+    let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<CreditModelReport>(json));
+    models::merge_shard_reports(parts.collect::<Result<Vec<_>, _>>()?)
         .iter()
         .map(|model| serde_json::to_string(model).map(Some))
         .collect()
@@ -497,7 +499,7 @@ impl ReportRequest for () {
     const FORM: ReportParameters = ReportParameters::Nothing;
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
-        values(fields, []).map(|[]| ())
+        field_values(fields, []).map(|[]| ())
     }
 
     fn to_json_fields(&self) -> String {
@@ -509,7 +511,7 @@ impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
     const FORM: ReportParameters = ReportParameters::Ids;
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
-        ids(fields, I::from)
+        parse_lookup_ids(fields, I::from)
     }
 
     fn to_json_fields(&self) -> String {
@@ -530,7 +532,7 @@ impl ReportRequest for AccountId {
     const FORM: ReportParameters = ReportParameters::Account;
 
     fn read(fields: &[Field]) -> Result<Self, FieldError> {
-        id(single_field(fields, "account_id")?, &Path::Root.field("account_id")).map(Self::new)
+        id(single_field(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
     }
 
     fn to_json_fields(&self) -> String {
@@ -549,7 +551,7 @@ impl ReportRequest for AccountId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reply::reply;
+    use crate::reply::format_response;
 
     #[test]
     fn report_request_round_trips() {
@@ -563,8 +565,8 @@ mod tests {
             Report::Deposits(ids.clone()),
             Report::Rules(ids),
             Report::Loans(vec![3]),
-            Report::LoanQuote(QuoteRequest { loan_id: 3, on: fen_terms::Day::parse("2026-06-30") }),
-            Report::LoanPreview(PreviewRequest {
+            Report::LoanQuote(PayoffQuoteRequest { loan_id: 3, on: fen_terms::Day::parse("2026-06-30") }),
+            Report::LoanPreview(ReschedulePreviewRequest {
                 loan_id: 3,
                 effective_on: None,
                 change: fen_book::loan::order::Reschedule {
@@ -591,7 +593,7 @@ mod tests {
                 after: "c-5.7".parse().ok(),
                 ..WorkListQuery::default()
             }),
-            Report::Dues(DuesQuery { days: 7, ..DuesQuery::default() }),
+            Report::Dues(LoansDueSoonQuery { days: 7, ..LoansDueSoonQuery::default() }),
             Report::CollectionCases(vec![3]),
             Report::Quality(PortfolioQuery { filter, months: 3, ..PortfolioQuery::default() }),
             Report::Rolls(PortfolioQuery {
@@ -602,7 +604,7 @@ mod tests {
         ];
         assert!(reports.iter().map(Report::op).eq(Report::OPS.iter().copied()));
         for report in reports {
-            assert_eq!(Report::from_line(&report.line()), Ok(report));
+            assert_eq!(Report::from_line(&report.to_request_line()), Ok(report));
         }
         assert_eq!(Report::from_line(r#"{"op":"lookup_models","ids":[]}"#).unwrap_err().field, "ids");
         let unknown = Report::from_line(r#"{"op":"tick"}"#).unwrap_err();
@@ -611,7 +613,7 @@ mod tests {
             ("op", "is not a report that this node supports")
         );
         assert_eq!(
-            Report::Decisions(vec![1, 2, 3]).in_parts(2),
+            Report::Decisions(vec![1, 2, 3]).split_by_ids(2),
             [Report::Decisions(vec![1, 2]), Report::Decisions(vec![3])]
         );
     }
@@ -621,22 +623,22 @@ mod tests {
         let found = |text: &str| Some(text.to_owned());
         let joined = |report: &Report| {
             let parts = vec![vec![None, found("1")], vec![found("2"), None]];
-            reply("x", &report.join(parts).unwrap())
+            format_response("x", &report.merge_shard_results(parts).unwrap())
         };
         assert_eq!(joined(&Report::Decisions(vec![5, 6])), r#"{"op":"x","results":[2,1]}"#);
         assert_eq!(joined(&Report::AccountReceivables(AccountId::new(5))), r#"{"op":"x","results":[1,2]}"#);
-        assert!(Report::Models(()).join(vec![vec![found("7")]]).is_err());
+        assert!(Report::Models(()).merge_shard_results(vec![vec![found("7")]]).is_err());
         let product = |id, version| {
             found(&format!(r#"{{"product_id":"{id}","version":{version},"ledger":156,"terms":{{}}}}"#))
         };
         let parts = vec![vec![product(10, 1), product(9, 1)], vec![product(10, 2), product(9, 1)]];
         let newest = [product(9, 1), product(10, 2)].map(|found| found.map(RawJson)).to_vec();
-        assert_eq!(Report::DepositProducts(()).join(parts).unwrap(), newest);
+        assert_eq!(Report::DepositProducts(()).merge_shard_results(parts).unwrap(), newest);
         assert_eq!(
-            Report::AccountReceivables(AccountId::new(5)).home(),
+            Report::AccountReceivables(AccountId::new(5)).routing_account(),
             None,
             "its debtors may be on other shards"
         );
-        assert_eq!(Report::AccountLoans(AccountId::new(5)).home(), Some(AccountId::new(5)));
+        assert_eq!(Report::AccountLoans(AccountId::new(5)).routing_account(), Some(AccountId::new(5)));
     }
 }

@@ -1,7 +1,7 @@
 //! Search results and turnover in JSON.
 
 use crate::reply::{AccountResponse, TransferResponse, to_json};
-use crate::responses::{Date, Minor, ToResponse as _, responses};
+use crate::responses::{Date, MinorUnits, ToResponse as _, responses};
 use fen_ledger::{Account, FoundTransfers, Total, Turnover, Turnovers};
 
 responses! {
@@ -27,9 +27,9 @@ responses! {
         ledger: u32,
         code: u16,
         posted_count: u64,
-        posted: Minor<Total>,
+        posted: MinorUnits<Total>,
         reserved_count: u64,
-        reserved: Minor<Total>,
+        reserved: MinorUnits<Total>,
     }
 
     /// Turnover by ledger and code.
@@ -57,6 +57,6 @@ pub fn account_page(found: &[Account], next: Option<&str>) -> String {
 }
 
 /// Formats totals and counts by ledger and code, and any errors from reading the history.
-pub fn turnover(found: &Turnovers) -> String {
+pub fn format_turnover(found: &Turnovers) -> String {
     to_json(&TurnoversResponse::from(found))
 }

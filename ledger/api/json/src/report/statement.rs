@@ -49,7 +49,7 @@ responses! {
 }
 
 /// Formats a page of a statement. `next` is the cursor of the following page.
-pub fn statement(statement: &Statement, next: Option<&str>) -> String {
+pub fn format_statement_page(statement: &Statement, next: Option<&str>) -> String {
     statement_with_requesters(statement, next, &[])
 }
 
@@ -76,7 +76,7 @@ pub fn statement_with_requesters(
 }
 
 /// Formats the postings made by the events of one loan.
-pub fn loan_postings(loan: LoanId, postings: &[Transfer]) -> String {
+pub fn format_loan_postings(loan: LoanId, postings: &[Transfer]) -> String {
     loan_postings_with_requesters(loan, postings, &[])
 }
 

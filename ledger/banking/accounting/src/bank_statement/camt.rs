@@ -6,7 +6,7 @@
 //! midnight.
 
 use super::{BankEntry, BankStatement, NotBooked, amount};
-use fen_payments::iso::xml::{Token, Xml};
+use fen_payments::iso::xml::{Token, XmlReader};
 use fen_terms::{Currency, Day};
 
 /// A date, or a date and time in the bank's local time.
@@ -188,7 +188,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
 }
 
 fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), String> {
-    let mut xml = Xml::new(text.as_bytes());
+    let mut xml = XmlReader::new(text.as_bytes());
     let mut path: Vec<String> = Vec::new();
     let mut statement: Option<CamtStatement> = None;
     let (mut item, mut part) = (PartialItem::default(), PartialItem::default());

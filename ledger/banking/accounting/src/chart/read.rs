@@ -83,7 +83,7 @@ impl Chart {
             for id in raw.products {
                 let id = match id {
                     Id::Number(number) => Some(u128::from(number)),
-                    Id::Text(text) => values::id(&text),
+                    Id::Text(text) => values::parse_id(&text),
                 };
                 match id {
                     Some(id) => products.push(id),
@@ -201,7 +201,7 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
     let mut parse_ids = |text: &str, label: &str| {
         // Spreadsheets treat a cell with a single number as numeric and export it as 1001.0 or 1,001.
         let number =
-            |token: &str| values::id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
+            |token: &str| values::parse_id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {
             errors.push(format!(

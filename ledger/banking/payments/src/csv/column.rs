@@ -35,7 +35,7 @@ impl ColumnHints {
     /// Updates the inferred properties from a row.
     pub(super) fn observe(&mut self, cells: &[String; FIELDS.len()]) {
         for index in NUMBER_FIELDS {
-            self.is_exact[index] |= is_rounded(&cells[index]) == Some(false);
+            self.is_exact[index] |= is_spreadsheet_rounded(&cells[index]) == Some(false);
         }
         for observed in DATE_FIELDS.iter().filter_map(|index| year_last_date(&cells[*index])?.order()) {
             if !self.is_configured && *self.order.get_or_insert(observed) != observed {
@@ -45,7 +45,7 @@ impl ColumnHints {
     }
 
     /// Returns the order of day and month, if it is certain.
-    pub(super) fn order(&self) -> Option<DateOrder> {
+    pub(super) fn date_order(&self) -> Option<DateOrder> {
         self.order.filter(|_| !self.has_both_orders)
     }
 
@@ -55,7 +55,7 @@ impl ColumnHints {
         cells: &[String; FIELDS.len()],
         line: u64,
     ) -> Option<FileError> {
-        if self.order().is_some() {
+        if self.date_order().is_some() {
             return None;
         }
         let ambiguous =
@@ -67,17 +67,20 @@ impl ColumnHints {
             "no other date in the file shows which comes first"
         };
         let message = format!("'{}' may begin with the day or with the month: {cause}", excerpt(text));
-        Some(FileError::of(Reason::DateInvalid, fen_messages::message!("error-line", line), message).help(
-            "no item was executed; set it in the rules: [csv] dates = \"dd/mm/yyyy\" or \
+        Some(
+            FileError::of(Reason::DateInvalid, fen_messages::message!("error-line", line), message)
+                .with_help(
+                    "no item was executed; set it in the rules: [csv] dates = \"dd/mm/yyyy\" or \
              \"mm/dd/yyyy\"; or write dates as 2026-03-02",
-        ))
+                ),
+        )
     }
 
     /// Returns an error if a spreadsheet has rounded one of the row's numbers, so that the original cannot be
     /// identified.
     pub(super) fn rounded_number_error(&self, cells: &[String; FIELDS.len()]) -> Option<ItemError> {
         let looks_rounded =
-            |index: &usize| !self.is_exact[*index] && is_rounded(&cells[*index]) == Some(true);
+            |index: &usize| !self.is_exact[*index] && is_spreadsheet_rounded(&cells[*index]) == Some(true);
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
         let message = format!(
             "'{}' is a number that a spreadsheet has rounded to {SPREADSHEET_DIGITS} digits: format \
@@ -92,14 +95,14 @@ impl ColumnHints {
 
 /// Returns whether a long number has only zeros beyond the digits that a spreadsheet keeps. Returns `None` if
 /// the cell is not a long number.
-fn is_rounded(cell: &str) -> Option<bool> {
+fn is_spreadsheet_rounded(cell: &str) -> Option<bool> {
     let digits = cell.strip_suffix(".0").unwrap_or(cell).as_bytes();
     let is_long = digits.len() > SPREADSHEET_DIGITS && digits.iter().all(u8::is_ascii_digit);
     is_long.then(|| digits[SPREADSHEET_DIGITS..].iter().all(|digit| *digit == b'0'))
 }
 
 /// Unwraps a cell that is written as a formula to stop spreadsheets from changing it: `="001017"`.
-pub(crate) fn unquoted(cell: &str) -> &str {
+pub(crate) fn unwrap_formula_cell(cell: &str) -> &str {
     let text = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
     text.filter(|text| !text.contains('"')).map_or(cell, str::trim)
 }
@@ -144,7 +147,7 @@ mod tests {
         assert!(column.ambiguous_date_error(&row("", "04/04/2026"), 2).is_none());
         column.observe(&row("", "13-11-2026"));
         assert_eq!(
-            (column.order(), column.ambiguous_date_error(&ambiguous, 2)),
+            (column.date_order(), column.ambiguous_date_error(&ambiguous, 2)),
             (Some(DateOrder::DayFirst), None)
         );
         column.observe(&row("", "11/13/2026"));

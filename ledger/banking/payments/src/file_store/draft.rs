@@ -1,12 +1,12 @@
 //! Writes the directory of a payment file while the file is being validated.
 
-use super::inspection::{LedgerQueries, inspect_and_copy, totals};
+use super::inspection::{LedgerQueries, format_totals, inspect_and_copy};
 use super::{DUPLICATES_FILE, FileStoreError, SHARED_IDS_FILE, StoredFile, TOTALS_FILE, io_error_at};
 use crate::check::CheckedFile;
 use crate::encrypted::PaymentFilePart;
 use crate::ids::FileIds;
-use crate::rules::Rules;
-use crate::shared_ids::{Disambiguator, SharedIds};
+use crate::rules::PaymentFileRules;
+use crate::shared_ids::{Disambiguator, RepeatedIdHashes};
 use crate::submission::{FileInspection, Submission};
 use crate::{payment_index, texts};
 use fen_book::payment_files::BatchFile;
@@ -19,7 +19,7 @@ use std::path::Path;
 pub(super) fn write_draft(
     draft: &Path,
     path: &Path,
-    (rules, rules_text): (&Rules, &str),
+    (rules, rules_text): (&PaymentFileRules, &str),
     submission: &Submission<'_>,
     books: &LedgerQueries<'_>,
     on_progress: &mut dyn FnMut(u64),
@@ -30,7 +30,7 @@ pub(super) fn write_draft(
     let extract = PaymentFilePart::create(&extract_path).map_err(io_error_at(&extract_path))?;
     let texts_path = draft.join(texts::FILE_NAMES[0]);
     let texts = PaymentFilePart::create(&texts_path).map_err(io_error_at(&texts_path))?;
-    let index_path = draft.join(payment_index::NAME);
+    let index_path = draft.join(payment_index::INDEX_FILE_NAME);
     let index = PaymentFilePart::create(&index_path).map_err(io_error_at(&index_path))?;
     let outputs = Some([copy.clone(), extract.clone(), texts.clone(), index.clone()]);
     let inspected = inspect_and_copy(path, rules, submission, outputs, books, on_progress)?;
@@ -42,16 +42,16 @@ pub(super) fn write_draft(
     let CheckedFile { shared_ids: shared, duplicates: twice, .. } = &inspected.checked;
     if !shared.is_empty() {
         // The items that share an id are known only after the first pass.
-        let shared = SharedIds { names: shared.clone(), duplicates: Some(twice.clone()) };
+        let shared = RepeatedIdHashes { names: shared.clone(), duplicates: Some(twice.clone()) };
         let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
-        filed.write_texts(&mut Disambiguator::new(filed.file()?, shared), &mut |_| {})?;
+        filed.write_texts(&mut Disambiguator::new(filed.open_original_file()?, shared), &mut |_| {})?;
     }
-    texts::index(draft, names).map_err(io_error_at(&texts_path))?;
-    let (shared, duplicates) = (hash_bytes(shared), hash_bytes(twice));
+    texts::build_text_index(draft, names).map_err(io_error_at(&texts_path))?;
+    let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));
     let [_, disbursements, repayments] = inspected.checked.action_counts;
-    let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS, &b""[..]));
+    let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS_MARKER_FILE, &b""[..]));
     let BatchFile { items, sum, ledger, .. } = inspected.file;
-    let totals = totals(items, sum, ledger);
+    let totals = format_totals(items, sum, ledger);
     let parts = [
         ("rules.toml", rules_text.as_bytes()),
         (TOTALS_FILE, totals.as_bytes()),
@@ -70,7 +70,7 @@ pub(super) fn write_part(path: &Path, bytes: &[u8]) -> Result<(), FileStoreError
     file.write_all(bytes).and_then(|()| file.sync_all()).map_err(io_error_at(path))
 }
 
-fn hash_bytes(hashes: &HashSet<u64>) -> Vec<u8> {
+fn encode_hashes(hashes: &HashSet<u64>) -> Vec<u8> {
     let mut hashes: Vec<u64> = hashes.iter().copied().collect();
     hashes.sort_unstable();
     hashes.iter().flat_map(|hash| hash.to_le_bytes()).collect()

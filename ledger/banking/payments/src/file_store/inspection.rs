@@ -1,7 +1,7 @@
 //! Reads and validates a payment file, and derives the record under which it is registered.
 
 use super::{FileStoreError, io_error_at};
-use crate::check::{CheckedFile, check};
+use crate::check::{CheckedFile, validate_file};
 use crate::encrypted::PaymentFilePart;
 use crate::extract::ExtractWriter;
 use crate::ids::FileIds;
@@ -9,7 +9,7 @@ use crate::legacy_accounts::{KnownAccounts, ResolvingSource};
 use crate::open::open;
 use crate::payment_index::IndexingSource;
 use crate::reason::{FileError, Reason};
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::submission::{FileInspection, Submission};
 use crate::throttle::ThrottledSource;
 use crate::uploads;
@@ -51,7 +51,7 @@ impl Read for HashingReader<'_> {
 /// Returns an error if the file is rejected.
 pub fn inspect(
     path: &Path,
-    rules: &Rules,
+    rules: &PaymentFileRules,
     submission: &Submission<'_>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileInspection, FileStoreError> {
@@ -70,7 +70,7 @@ pub(super) struct LedgerQueries<'b> {
 /// Inspects a file. `outputs` receives a copy of the file, its extract, the payer texts and a payment index.
 pub(super) fn inspect_and_copy(
     path: &Path,
-    rules: &Rules,
+    rules: &PaymentFileRules,
     submission: &Submission<'_>,
     outputs: Option<[PaymentFilePart; 4]>,
     books: &LedgerQueries<'_>,
@@ -89,22 +89,22 @@ pub(super) fn inspect_and_copy(
         Some((extract, texts, index)) => {
             let extracting = ExtractWriter::new(source, extract, texts);
             let mut indexing = IndexingSource::new(extracting, index).map_err(io_error_at(path))?;
-            let checked = check(&mut indexing, &mut |_| {})?;
+            let checked = validate_file(&mut indexing, &mut |_| {})?;
             indexing.finish().and_then(ExtractWriter::finish).map_err(io_error_at(path))?;
             checked
         }
-        None => check(&mut source, &mut |_| {})?,
+        None => validate_file(&mut source, &mut |_| {})?,
     };
     let content: [u8; 32] = hash.borrow_mut().finalize_reset().into();
-    let file = describe(&checked, content, rules, submission)?;
+    let file = build_registry_record(&checked, content, rules, submission)?;
     Ok(FileInspection { checked, file, starts_on: None })
 }
 
 /// Builds the registry record for a file.
-fn describe(
+fn build_registry_record(
     checked: &CheckedFile,
     content: [u8; 32],
-    rules: &Rules,
+    rules: &PaymentFileRules,
     submission: &Submission<'_>,
 ) -> Result<BatchFile, FileError> {
     let head = &checked.head;
@@ -148,7 +148,7 @@ pub(super) fn sum_of(checked: &CheckedFile) -> Amount {
 }
 
 /// Formats a file's item count, total amount and numeric currency code.
-pub(super) fn totals(items: u64, sum: Amount, ledger: LedgerCode) -> String {
+pub(super) fn format_totals(items: u64, sum: Amount, ledger: LedgerCode) -> String {
     format!("{items} {} {}", sum.get(), ledger.get())
 }
 

@@ -1,22 +1,22 @@
 //! Operations on one stored file: executing it, reading it, and erasing or replicating its payer texts.
 
-use super::inspection::{sum_of, totals};
+use super::inspection::{format_totals, sum_of};
 use super::{
     DUPLICATES_FILE, FileStoreError, LATE_ARRIVAL_FILE, SHARED_IDS_FILE, StoredFile, TOTALS_FILE,
     has_outcomes, io_error_at,
 };
 use crate::booking_dates::LateArrival;
-use crate::check::check;
+use crate::check::validate_file;
 use crate::encrypted::{self, PaymentFilePart};
-use crate::extract::Extract;
-use crate::item::{FileElement, Item, ItemSource, Texts};
-use crate::item_outcomes::Spool;
+use crate::extract::ExtractReader;
+use crate::item::{FileElement, Item, ItemSource, PayerTexts};
+use crate::item_outcomes::OutcomeFile;
 use crate::ledger::{PaymentLedger, known_accounts};
 use crate::legacy_accounts::ResolvingSource;
 use crate::open::open;
 use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, run};
-use crate::shared_ids::{Disambiguator, SharedIds};
+use crate::shared_ids::{Disambiguator, RepeatedIdHashes};
 use crate::texts::{self, RecordWriter, TextNodes};
 use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress};
 use fen_book::{AccountId, LedgerCode};
@@ -41,11 +41,11 @@ impl StoredFile {
         on_progress: &mut dyn FnMut(&BatchProgress),
     ) -> Result<RunResult, RunError> {
         self.verify_totals(&entry.file)?;
-        let mut spool = self.spool()?;
+        let mut spool = self.open_outcomes()?;
         let (mut entry, late_arrival) = (entry.clone(), self.late_arrival()?);
         loop {
             let known = |ids: &[AccountId]| known_accounts(books, ids);
-            let mut source = ResolvingSource::new(self.source()?, &known);
+            let mut source = ResolvingSource::new(self.open_items()?, &known);
             // The source itself marks duplicate items.
             let job = FileRun {
                 entry: &entry,
@@ -79,7 +79,7 @@ impl StoredFile {
     /// Verifies the registered totals. The submitter declares them, and they determine whether the file needs
     /// approval.
     fn verify_totals(&self, registered: &BatchFile) -> Result<(), RunError> {
-        if self.totals()? == totals(registered.items, registered.sum, registered.ledger) {
+        if self.totals()? == format_totals(registered.items, registered.sum, registered.ledger) {
             return Ok(());
         }
         let message = "no payments were made: the file's item count, sum or currency differs from its registry \
@@ -92,8 +92,8 @@ impl StoredFile {
         let path = self.directory.join(TOTALS_FILE);
         match fs::read_to_string(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let checked = check(self.source()?.as_mut(), &mut |_| {})?;
-                Ok(totals(checked.items, sum_of(&checked), LedgerCode::new(checked.ledger)))
+                let checked = validate_file(self.open_items()?.as_mut(), &mut |_| {})?;
+                Ok(format_totals(checked.items, sum_of(&checked), LedgerCode::new(checked.ledger)))
             }
             read => read.map_err(io_error_at(&path)),
         }
@@ -103,33 +103,35 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read.
-    pub fn source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
-        let (source, ids) = (self.raw_source()?, self.hashes(SHARED_IDS_FILE)?);
+    pub fn open_items(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+        let (source, ids) = (self.raw_source()?, self.read_repeated_id_hashes(SHARED_IDS_FILE)?);
         if ids.is_empty() {
             return Ok(source);
         }
         let duplicates = if self.directory.join(DUPLICATES_FILE).exists() {
-            Some(self.hashes(DUPLICATES_FILE)?)
+            Some(self.read_repeated_id_hashes(DUPLICATES_FILE)?)
         } else {
             None
         };
-        Ok(Box::new(Disambiguator::new(source, SharedIds { names: ids, duplicates })))
+        Ok(Box::new(Disambiguator::new(source, RepeatedIdHashes { names: ids, duplicates })))
     }
 
     fn raw_source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
-        let Ok(extract) = encrypted::read(&self.directory.join("extract")) else { return self.file() };
+        let Ok(extract) = encrypted::read(&self.directory.join("extract")) else {
+            return self.open_original_file();
+        };
         let file = || {
-            self.file().map_err(|error| match error {
+            self.open_original_file().map_err(|error| match error {
                 FileStoreError::Rejected(error) => error,
                 FileStoreError::Io(path, error) => {
-                    FileError::format(path.display().to_string(), error.to_string())
+                    FileError::malformed(path.display().to_string(), error.to_string())
                 }
             })
         };
-        Ok(Box::new(Extract::new(BufReader::with_capacity(1 << 18, extract), file)))
+        Ok(Box::new(ExtractReader::new(BufReader::with_capacity(1 << 18, extract), file)))
     }
 
-    pub(super) fn file(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
+    pub(super) fn open_original_file(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
         let path = self.directory.join("file");
         let file = encrypted::read(&path).map_err(io_error_at(&path))?;
         Ok(open(BufReader::with_capacity(1 << 20, file), &self.rules)?)
@@ -141,7 +143,7 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the extract cannot replace the copy of the file, or an I/O operation fails.
-    pub fn erase(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
+    pub fn erase_remittance_texts(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
         if !self.verify_and_sync_extract(item)? {
             return Ok(false);
         }
@@ -149,7 +151,7 @@ impl StoredFile {
         let store = texts::FILE_NAMES.map(|name| self.directory.join(name));
         let has_store = store.iter().all(|path| path.exists());
         if let Some(item) = item.filter(|_| has_store) {
-            texts::erase(&self.directory, self.ids, self.ids.item(item, 0))
+            texts::erase(&self.directory, self.ids, self.ids.item_id(item, 0))
                 .map_err(io_error_at(&store[0]))?;
         }
         let text_files: &[PathBuf] = if item.is_none() { &store } else { &[] };
@@ -168,10 +170,10 @@ impl StoredFile {
     /// Returns an error if the file cannot be read or an I/O operation fails.
     pub(crate) fn rewrite_texts(
         &self,
-        texts: &mut dyn FnMut(&Item) -> Option<Texts>,
+        texts: &mut dyn FnMut(&Item) -> Option<PayerTexts>,
     ) -> Result<(), FileStoreError> {
-        self.write_texts(self.source()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
-        texts::index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
+        self.write_texts(self.open_items()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
+        texts::build_text_index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
     }
 
     /// Writes the payer texts from `source` after applying `change`. Does not write their index.
@@ -197,7 +199,7 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the texts cannot be read or no node is reachable.
-    pub fn replicate(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
+    pub fn replicate_remittance_texts(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
         let shared =
             texts::replicate(&self.directory, self.ids.key(), nodes).map_err(io_error_at(&self.directory))?;
         Ok(shared?)
@@ -207,9 +209,9 @@ impl StoredFile {
     /// contains the requested item.
     fn verify_and_sync_extract(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
         let path = self.directory.join("extract");
-        let corrupt_extract = || Err(FileError::format("", "the file's extract is corrupt"));
+        let corrupt_extract = || Err(FileError::malformed("", "the file's extract is corrupt"));
         let file = encrypted::read(&path).map_err(io_error_at(&path))?;
-        let mut extract = Extract::new(BufReader::with_capacity(1 << 18, file), corrupt_extract);
+        let mut extract = ExtractReader::new(BufReader::with_capacity(1 << 18, file), corrupt_extract);
         let mut is_known = item.is_none();
         while let Some(record) = extract.next_element()? {
             let FileElement::Item(known) = &record else { continue };
@@ -223,9 +225,9 @@ impl StoredFile {
     ///
     /// # Errors
     /// Returns an error if the outcomes cannot be opened.
-    pub fn spool(&self) -> Result<Spool, FileStoreError> {
+    pub fn open_outcomes(&self) -> Result<OutcomeFile, FileStoreError> {
         let path = self.directory.join("outcomes");
-        Spool::open(&path).map_err(io_error_at(&path))
+        OutcomeFile::open(&path).map_err(io_error_at(&path))
     }
 
     /// Returns whether the item outcomes are stored here too. They are missing if the file was executed
@@ -238,7 +240,7 @@ impl StoredFile {
     }
 
     /// Reads the hashes of repeated ids from the named file.
-    fn hashes(&self, name: &str) -> Result<HashSet<u64>, FileStoreError> {
+    fn read_repeated_id_hashes(&self, name: &str) -> Result<HashSet<u64>, FileStoreError> {
         let path = self.directory.join(name);
         let bytes = fs::read(&path).map_err(io_error_at(&path))?;
         let chunks = bytes.chunks_exact(8);

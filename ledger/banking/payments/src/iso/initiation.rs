@@ -11,13 +11,14 @@
 //! on that item; a schema violation rejects the file.
 
 use super::namespace::format_of;
-use super::schema::{CREDIT_TRANSFER, ContentModel, DIRECT_DEBIT, ElementLevel, SchemaVersion, Tag};
-use super::xml::{Fragment, Token, Xml};
+use super::schema::{ContentModel, ElementLevel, PAIN_001_ROOT, PAIN_008_ROOT, SchemaVersion, Tag};
+use super::xml::{Fragment, Token, XmlReader};
 use crate::item::{
-    Block, FileElement, FileHeader, Format, Item, ItemSource, Operation, PaymentDetails, Sum, Texts,
+    ControlSum, FileElement, FileHeader, Item, ItemOperation, ItemSource, PayerTexts, PaymentBlock,
+    PaymentDetails, PaymentFileFormat,
 };
 use crate::reason::{FileError, ItemError, Reason};
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use crate::values::{self, excerpt};
 use fen_book::payment_files::Acceptance;
 use fen_messages::{LocalizableMessage, message};
@@ -28,10 +29,10 @@ use std::io::Read;
 const ALL_OR_NOTHING: &str = "ALL-OR-NOTHING";
 
 /// The maximum length of a stored name, in characters.
-const TEXT_MAX: usize = 140;
+const NAME_CHARS_MAX: usize = 140;
 
 /// The maximum number of remittance lines stored per payment.
-const LINES_MAX: usize = 64;
+const REMITTANCE_LINES_MAX: usize = 64;
 
 /// The nesting depth of items: root, message, block.
 const ITEM_DEPTH: usize = 3;
@@ -56,7 +57,7 @@ struct ItemDraft {
     purpose: String,
     product: Option<Result<u128, ItemError>>,
     loan_terms: [String; 4],
-    texts: Texts,
+    texts: PayerTexts,
     /// The amount's currency, or the error if it is invalid.
     currency: Option<Result<Currency, ItemError>>,
 }
@@ -64,19 +65,19 @@ struct ItemDraft {
 /// The parser state between two items: everything needed to parse the next one.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct ResumeState {
-    format: Format,
+    format: PaymentFileFormat,
     prefix: String,
     names: Vec<String>,
     levels: Vec<ElementLevel>,
-    block: Block,
+    block: PaymentBlock,
     block_defaults: BlockDefaults,
 }
 
 /// A parser for `pain.001` and `pain.008`. See the module documentation.
-pub struct InitiationFile<'a, R> {
-    xml: Xml<R>,
-    rules: &'a Rules,
-    format: Format,
+pub struct PaymentInitiationParser<'a, R> {
+    xml: XmlReader<R>,
+    rules: &'a PaymentFileRules,
+    format: PaymentFileFormat,
     levels: Vec<ElementLevel>,
     /// The namespace prefix of the message, including its colon.
     prefix: String,
@@ -85,7 +86,7 @@ pub struct InitiationFile<'a, R> {
     /// The element whose children are being read: an account, a purpose or a party.
     owner: Tag,
     header: Option<Box<FileHeader>>,
-    block: Block,
+    block: PaymentBlock,
     block_defaults: BlockDefaults,
     draft: Option<ItemDraft>,
     /// Whether the current block has not been emitted yet because its own fields are still being read.
@@ -94,13 +95,13 @@ pub struct InitiationFile<'a, R> {
     items: u64,
 }
 
-impl<'a, R: Read> InitiationFile<'a, R> {
+impl<'a, R: Read> PaymentInitiationParser<'a, R> {
     /// Reads the root element, which identifies the message type and version.
     ///
     /// # Errors
     /// Returns an error if the file is not XML or this release does not support its message type.
-    pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
-        let mut xml = Xml::new(file);
+    pub fn open(file: R, rules: &'a PaymentFileRules) -> Result<Self, FileError> {
+        let mut xml = XmlReader::new(file);
         if xml.next()? != Token::Open {
             return Err(xml.format_error("the file contains no message"));
         }
@@ -109,7 +110,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         let declared = if prefix.is_empty() { "xmlns".to_owned() } else { format!("xmlns:{prefix}") };
         let namespace = xml.attribute(&declared).unwrap_or_default();
         let format = format_of(namespace).map_err(|name| {
-            xml.format_error(format!("unsupported message type '{}'", excerpt(name))).help(
+            xml.format_error(format!("unsupported message type '{}'", excerpt(name))).with_help(
                 "send pain.001.001.03, .09 or .11 (credit transfers), or pain.008.001.02, .08 or .10 (direct debits)",
             )
         })?;
@@ -118,7 +119,11 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         }
         let prefix = if prefix.is_empty() { String::new() } else { format!("{prefix}:") };
         let names = vec![xml.name().to_owned()];
-        let parts = if matches!(format, Format::CreditTransfer(_)) { CREDIT_TRANSFER } else { DIRECT_DEBIT };
+        let parts = if matches!(format, PaymentFileFormat::CreditTransfer(_)) {
+            PAIN_001_ROOT
+        } else {
+            PAIN_008_ROOT
+        };
         Ok(Self {
             xml,
             rules,
@@ -128,7 +133,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             names,
             owner: Tag::None,
             header: None,
-            block: Block::default(),
+            block: PaymentBlock::default(),
             block_defaults: BlockDefaults::default(),
             draft: None,
             is_block_pending: false,
@@ -156,11 +161,14 @@ impl<'a, R: Read> InitiationFile<'a, R> {
 
     fn schema_version(&self) -> SchemaVersion {
         match self.format {
-            Format::CreditTransfer(3) | Format::DirectDebit(2) => SchemaVersion::First,
-            Format::CreditTransfer(11) | Format::DirectDebit(10) => SchemaVersion::Latest,
-            Format::CreditTransfer(_) | Format::DirectDebit(_) | Format::Csv | Format::Ndjson => {
-                SchemaVersion::Second
+            PaymentFileFormat::CreditTransfer(3) | PaymentFileFormat::DirectDebit(2) => SchemaVersion::First,
+            PaymentFileFormat::CreditTransfer(11) | PaymentFileFormat::DirectDebit(10) => {
+                SchemaVersion::Latest
             }
+            PaymentFileFormat::CreditTransfer(_)
+            | PaymentFileFormat::DirectDebit(_)
+            | PaymentFileFormat::Csv
+            | PaymentFileFormat::Ndjson => SchemaVersion::Second,
         }
     }
 
@@ -180,7 +188,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         let level = self
             .levels
             .last_mut()
-            .ok_or_else(|| FileError::format("", "the file contains a second message"))?;
+            .ok_or_else(|| FileError::malformed("", "the file contains a second message"))?;
         let has_text = !matches!(level.content, ContentModel::Any) && !self.xml.text().trim().is_empty();
         let part = if matches!(level.content, ContentModel::Any) {
             level.open("", schema_version)
@@ -206,7 +214,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         match part.tag {
             Tag::GroupHeader => self.header = Some(Box::default()),
             Tag::Block => {
-                (self.block, self.block_defaults) = (Block::default(), BlockDefaults::default());
+                (self.block, self.block_defaults) = (PaymentBlock::default(), BlockDefaults::default());
                 (self.is_block_pending, self.is_in_block) = (true, true);
             }
             Tag::Item => {
@@ -236,8 +244,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         let Some(level) = self.levels.pop() else { return Ok(None) };
         level.close(self.schema_version()).map_err(|message| self.format_error(message))?;
         match level.content {
-            ContentModel::Any if level.tag == Tag::OwnName => self.name(),
-            ContentModel::Any => self.detail(level.tag),
+            ContentModel::Any if level.tag == Tag::OwnName => self.record_party_name(),
+            ContentModel::Any => self.record_payment_detail(level.tag),
             ContentModel::Text(max_chars) => {
                 let text = self.text_buffer();
                 let count = text.chars().count();
@@ -247,21 +255,21 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                         "<{name}> has {count} characters, it must have 1 to {max_chars}"
                     )));
                 }
-                self.leaf(level.tag, &text)?;
+                self.handle_leaf_element(level.tag, &text)?;
             }
             ContentModel::Sequence(_) | ContentModel::Choice(_) => {
                 if !self.xml.text().trim().is_empty() {
                     return Err(self.format_error("unexpected text between elements"));
                 }
-                return Ok(self.composite(level.tag));
+                return Ok(self.close_composite_element(level.tag));
             }
         }
         Ok(None)
     }
 
     /// Records the name of the current debtor or creditor. The contents of a party are not validated.
-    fn name(&mut self) {
-        let name: String = self.xml.text().trim().chars().take(TEXT_MAX).collect();
+    fn record_party_name(&mut self) {
+        let name: String = self.xml.text().trim().chars().take(NAME_CHARS_MAX).collect();
         let is_debtor = matches!(self.levels.last(), Some(ElementLevel { tag: Tag::Debtor, .. }));
         match &mut self.draft {
             Some(draft) if is_debtor => draft.texts.debtor.name = name,
@@ -272,7 +280,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
 
     /// Records a payment detail of the current item, or of all items of the block.
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn detail(&mut self, tag: Tag) {
+    fn record_payment_detail(&mut self, tag: Tag) {
         /// The maximum length of an identifier, in characters.
         const ID_MAX: usize = 35;
         let details = match &mut self.draft {
@@ -282,8 +290,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         let (field, chars_max) = match tag {
             Tag::MandateId => (&mut details.mandate_id, ID_MAX),
             Tag::CreditorId => (&mut details.creditor_id, ID_MAX),
-            Tag::UltimateDebtorName => (&mut details.ultimate_debtor, TEXT_MAX),
-            Tag::UltimateCreditorName => (&mut details.ultimate_creditor, TEXT_MAX),
+            Tag::UltimateDebtorName => (&mut details.ultimate_debtor, NAME_CHARS_MAX),
+            Tag::UltimateCreditorName => (&mut details.ultimate_creditor, NAME_CHARS_MAX),
             _ => return,
         };
         *field = self.xml.text().trim().chars().take(chars_max).collect();
@@ -295,7 +303,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn composite(&mut self, tag: Tag) -> Option<FileElement> {
+    fn close_composite_element(&mut self, tag: Tag) -> Option<FileElement> {
         match tag {
             Tag::GroupHeader => self.header.take().map(FileElement::Header),
             Tag::Block => {
@@ -321,7 +329,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn leaf(&mut self, tag: Tag, text: &str) -> Result<(), FileError> {
+    fn handle_leaf_element(&mut self, tag: Tag, text: &str) -> Result<(), FileError> {
         match tag {
             Tag::MessageId => text.clone_into(&mut self.header_mut().message_id),
             Tag::Created => {
@@ -344,9 +352,9 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 }
             }
             Tag::Sum => {
-                let sum = Sum::parse(text).ok_or_else(|| {
+                let sum = ControlSum::parse(text).ok_or_else(|| {
                     self.format_error(format!("'{}' is not a sum", excerpt(text)))
-                        .help("write the sum of the amounts with a decimal point, such as 20500.50")
+                        .with_help("write the sum of the amounts with a decimal point, such as 20500.50")
                 })?;
                 if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
             }
@@ -357,7 +365,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 text.clone_into(&mut self.header_mut().initiator);
             }
             Tag::BlockId => text.clone_into(&mut self.block.id),
-            Tag::Method => self.method(text)?,
+            Tag::Method => self.handle_payment_method(text)?,
             Tag::OnDay | Tag::OnInstant => {
                 let day = if tag == Tag::OnDay { parse_date(text) } else { self.rules.day_of_instant(text) };
                 self.block_defaults.on = Some(day.ok_or_else(|| {
@@ -371,10 +379,11 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         Ok(())
     }
 
-    fn method(&mut self, text: &str) -> Result<(), FileError> {
+    fn handle_payment_method(&mut self, text: &str) -> Result<(), FileError> {
         match (self.format, text) {
-            (Format::CreditTransfer(_), "TRF" | "TRA") | (Format::DirectDebit(_), "DD") => {}
-            (Format::CreditTransfer(_), "CHK") => {
+            (PaymentFileFormat::CreditTransfer(_), "TRF" | "TRA")
+            | (PaymentFileFormat::DirectDebit(_), "DD") => {}
+            (PaymentFileFormat::CreditTransfer(_), "CHK") => {
                 self.block_defaults.error = Some(ItemError::new(
                     Reason::OperationInvalid,
                     "cheques are not supported in payment files",
@@ -395,25 +404,27 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         match tag {
             Tag::Iban => {
                 let account = values::iban_account(text);
-                self.account(account.or_else(|error| values::lenient_iban(text).ok_or(error)), text);
+                self.record_account(account.or_else(|error| values::lenient_iban(text).ok_or(error)), text);
             }
             Tag::AccountOther => {
-                let id = self.rules.id(text).ok_or_else(|| {
+                let id = self.rules.id_for_name(text).ok_or_else(|| {
                     ItemError::new(
                         Reason::AccountIncorrect,
                         format!("'{}' is not a valid account id", excerpt(text)),
                     )
                 });
-                let name = if values::id(text).is_some() { "" } else { text };
-                self.account(id, name);
+                let name = if values::parse_id(text).is_some() { "" } else { text };
+                self.record_account(id, name);
             }
-            Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => self.purpose(text),
+            Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => {
+                self.record_purpose(text)
+            }
             Tag::Code if self.owner == Tag::LocalInstrument => self.set_instant(text == "INST"),
             Tag::Proprietary if self.owner == Tag::LocalInstrument => {
                 self.set_instant(false);
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
-                let product = self.rules.id(text).ok_or_else(|| {
+                let product = self.rules.id_for_name(text).ok_or_else(|| {
                     ItemError::new(
                         Reason::Narrative,
                         format!("'{}' is not a valid product id", excerpt(text)),
@@ -443,7 +454,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
 
     /// Records a purpose. The item's purpose takes precedence over its category purpose, and both over the
     /// block's.
-    fn purpose(&mut self, text: &str) {
+    fn record_purpose(&mut self, text: &str) {
         let is_loan = matches!(text, "LOAN" | "LOAR");
         let target = match &mut self.draft {
             Some(draft) => &mut draft.purpose,
@@ -454,10 +465,10 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         }
     }
 
-    fn account(&mut self, account: Result<u128, ItemError>, name: &str) {
+    fn record_account(&mut self, account: Result<u128, ItemError>, name: &str) {
         let account_tags = match self.format {
-            Format::CreditTransfer(_) => (Tag::CreditorAccount, Tag::DebtorAccount),
-            Format::DirectDebit(_) | Format::Csv | Format::Ndjson => {
+            PaymentFileFormat::CreditTransfer(_) => (Tag::CreditorAccount, Tag::DebtorAccount),
+            PaymentFileFormat::DirectDebit(_) | PaymentFileFormat::Csv | PaymentFileFormat::Ndjson => {
                 (Tag::DebtorAccount, Tag::CreditorAccount)
             }
         };
@@ -497,30 +508,32 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         item.on = self.block_defaults.on;
         let purpose = if purpose.is_empty() { &self.block_defaults.purpose } else { &purpose };
         item.operation = match purpose.as_str() {
-            "LOAN" => Operation::Disburse,
-            "LOAR" => Operation::Repay,
-            _ => Operation::Transfer,
+            "LOAN" => ItemOperation::Disburse,
+            "LOAR" => ItemOperation::Repay,
+            _ => ItemOperation::Transfer,
         };
-        item.is_instant &=
-            item.operation == Operation::Transfer && matches!(self.format, Format::CreditTransfer(_));
-        if item.operation != Operation::Transfer {
+        item.is_instant &= item.operation == ItemOperation::Transfer
+            && matches!(self.format, PaymentFileFormat::CreditTransfer(_));
+        if item.operation != ItemOperation::Transfer {
             // For loan operations the reference identifies the loan.
             texts.reference.clear();
         }
-        item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
+        item.texts = Some(Box::new(texts)).filter(|texts| **texts != PayerTexts::default());
         let missing =
             || Err(ItemError::new(Reason::AccountIncorrect, message!("error-no-account-is-specified")));
         let item_account = account.unwrap_or_else(missing);
         let block_account = self.block_defaults.account.clone().unwrap_or_else(missing);
         let (debit, credit) = match self.format {
-            Format::CreditTransfer(_) => (block_account, item_account),
-            Format::DirectDebit(_) | Format::Csv | Format::Ndjson => (item_account, block_account),
+            PaymentFileFormat::CreditTransfer(_) => (block_account, item_account),
+            PaymentFileFormat::DirectDebit(_) | PaymentFileFormat::Csv | PaymentFileFormat::Ndjson => {
+                (item_account, block_account)
+            }
         };
         // A disbursement is paid from its product and a repayment is paid to it, whichever account is given
         // for that side.
         for (side, target, is_needed) in [
-            (debit, &mut item.debit, item.operation != Operation::Disburse),
-            (credit, &mut item.credit, item.operation != Operation::Repay),
+            (debit, &mut item.debit, item.operation != ItemOperation::Disburse),
+            (credit, &mut item.credit, item.operation != ItemOperation::Repay),
         ] {
             match side {
                 Ok(account) => *target = account,
@@ -530,11 +543,13 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 Err(_) => {}
             }
         }
-        if item.operation == Operation::Disburse {
+        if item.operation == ItemOperation::Disburse {
             match product.or_else(|| self.block_defaults.product.clone()) {
                 Some(Ok(product)) => item.product_id = product,
                 Some(Err(error)) => item.record_error(error),
-                None => item.product_id = self.rules.id(self.rules.default_of("product_id")).unwrap_or(0),
+                None => {
+                    item.product_id = self.rules.id_for_name(self.rules.default_of("product_id")).unwrap_or(0)
+                }
             }
             match crate::rows::parse_terms(&loan_terms.each_ref().map(String::as_str), None) {
                 Ok(terms) => item.terms = terms,
@@ -545,17 +560,17 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     }
 }
 
-impl<'a, R: Read> InitiationFile<'a, Fragment<R>> {
+impl<'a, R: Read> PaymentInitiationParser<'a, Fragment<R>> {
     /// Resumes parsing between two items, at byte `offset` of the file, after `items` items.
     pub(super) fn resume(
         (file, offset): (R, u64),
-        rules: &'a Rules,
+        rules: &'a PaymentFileRules,
         state: ResumeState,
         items: u64,
     ) -> Result<Self, FileError> {
         let ResumeState { format, prefix, names, levels, block, block_defaults } = state;
         Ok(Self {
-            xml: Xml::resume_at(&names, file, offset)?,
+            xml: XmlReader::resume_at(&names, file, offset)?,
             rules,
             format,
             levels,
@@ -575,7 +590,7 @@ impl<'a, R: Read> InitiationFile<'a, Fragment<R>> {
 
 impl ItemDraft {
     #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
-    fn leaf(&mut self, tag: Tag, text: &str, rules: &Rules) {
+    fn leaf(&mut self, tag: Tag, text: &str, rules: &PaymentFileRules) {
         match tag {
             Tag::InstructionId => text.clone_into(&mut self.item.instruction_id),
             Tag::EndToEndId => text.clone_into(&mut self.item.end_to_end_id),
@@ -585,10 +600,10 @@ impl ItemDraft {
                 }
             }
             Tag::Reference => {
-                self.item.loan_id = rules.id(text).unwrap_or(0);
+                self.item.loan_id = rules.id_for_name(text).unwrap_or(0);
                 text.clone_into(&mut self.texts.reference);
             }
-            Tag::Unstructured if self.texts.remittance.len() < LINES_MAX => {
+            Tag::Unstructured if self.texts.remittance.len() < REMITTANCE_LINES_MAX => {
                 self.texts.remittance.push(text.to_owned());
             }
             Tag::Remittance => {
@@ -607,11 +622,11 @@ impl ItemDraft {
 /// Parses an XML Schema date. An optional time zone is accepted and does not change the day.
 fn parse_date(text: &str) -> Option<Day> {
     let (day, zone) = text.split_at_checked(10)?;
-    let is_zone = matches!(zone, "" | "Z") || zone.strip_prefix(['+', '-']).is_some_and(is_offset);
+    let is_zone = matches!(zone, "" | "Z") || zone.strip_prefix(['+', '-']).is_some_and(is_utc_offset);
     Day::parse(day).filter(|_| is_zone)
 }
 
-fn is_offset(text: &str) -> bool {
+fn is_utc_offset(text: &str) -> bool {
     is_clock_time(text, &[13, 59]) || text == "14:00"
 }
 
@@ -621,7 +636,7 @@ fn is_date_time(text: &str) -> bool {
     let Some((day, time)) = text.split_once('T') else { return false };
     let (time, zone) = time.split_at(time.find(['Z', '+', '-']).unwrap_or(time.len()));
     let (time, fraction) = time.split_once('.').unwrap_or((time, "0"));
-    let is_zone = matches!(zone, "" | "Z") || is_offset(zone.trim_start_matches(['+', '-']));
+    let is_zone = matches!(zone, "" | "Z") || is_utc_offset(zone.trim_start_matches(['+', '-']));
     let is_fraction = !fraction.is_empty() && fraction.bytes().all(|byte| byte.is_ascii_digit());
     Day::parse(day).is_some() && is_clock_time(time, &[23, 59, 59]) && is_fraction && is_zone
 }
@@ -634,7 +649,7 @@ fn is_clock_time(text: &str, limits: &[u8]) -> bool {
     text.split(':').count() == limits.len() && text.split(':').zip(limits).all(fits)
 }
 
-impl<R: Read> ItemSource for InitiationFile<'_, R> {
+impl<R: Read> ItemSource for PaymentInitiationParser<'_, R> {
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError> {
         loop {
             let record = match self.xml.next()? {
@@ -648,7 +663,7 @@ impl<R: Read> ItemSource for InitiationFile<'_, R> {
         }
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.format
     }
 }
@@ -679,8 +694,8 @@ mod tests {
             item("M-1", &scheme("OWN")),
             item("M-2", "")
         );
-        let rules = Rules::default();
-        let mut source = InitiationFile::open(file.as_bytes(), &rules).unwrap();
+        let rules = PaymentFileRules::default();
+        let mut source = PaymentInitiationParser::open(file.as_bytes(), &rules).unwrap();
         let mut found = Vec::new();
         while let Some(element) = source.next_element().unwrap() {
             if let FileElement::Item(item) = element {

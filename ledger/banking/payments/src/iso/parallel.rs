@@ -6,13 +6,13 @@
 //! wrong or the chunk cannot be parsed, it is parsed again from the actual state, as a last resort by a
 //! single thread to the end of the file.
 //!
-//! **Invariants.** Records and errors are identical to those of [`InitiationFile`], including their
+//! **Invariants.** Records and errors are identical to those of [`PaymentInitiationParser`], including their
 //! locations. At most four chunks of one megabyte, and their records, are in memory.
 
-use super::initiation::{InitiationFile, ResumeState};
-use crate::item::{FileElement, Format, ItemSource};
+use super::initiation::{PaymentInitiationParser, ResumeState};
+use crate::item::{FileElement, ItemSource, PaymentFileFormat};
 use crate::reason::FileError;
-use crate::rules::Rules;
+use crate::rules::PaymentFileRules;
 use std::collections::VecDeque;
 use std::io::{self, Cursor, Read};
 
@@ -20,10 +20,10 @@ use std::io::{self, Cursor, Read};
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// The number of chunks parsed concurrently.
-const READERS: usize = 4;
+const CONCURRENT_CHUNKS: usize = 4;
 
 /// The common suffix of the opening tags of items: the end of the name and the closing bracket.
-const TAG_END: &[u8] = b"TxInf>";
+const ITEM_TAG_SUFFIX: &[u8] = b"TxInf>";
 const ITEM_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
 
 /// Splits a file into chunks at item boundaries.
@@ -45,7 +45,7 @@ impl<R: Read> Splitter<R> {
                 return Ok(Some(std::mem::replace(&mut self.rest, remainder)));
             }
             // If there is no item boundary for a long stretch, leave the input to a single thread.
-            if self.is_at_end || self.rest.len() > self.chunk_bytes * READERS {
+            if self.is_at_end || self.rest.len() > self.chunk_bytes * CONCURRENT_CHUNKS {
                 return Ok(Some(std::mem::take(&mut self.rest)).filter(|rest| !rest.is_empty()));
             }
             search_from = search_from.max(self.rest.len().saturating_sub(TAG_BYTES_MAX));
@@ -62,8 +62,12 @@ const TAG_BYTES_MAX: usize = 64;
 fn find_item_start(bytes: &[u8]) -> Option<usize> {
     let mut from = 0;
     loop {
-        let end = from + bytes.get(from..)?.windows(TAG_END.len()).position(|window| window == TAG_END)?;
-        let name_end = end + TAG_END.len() - 1;
+        let end = from
+            + bytes
+                .get(from..)?
+                .windows(ITEM_TAG_SUFFIX.len())
+                .position(|window| window == ITEM_TAG_SUFFIX)?;
+        let name_end = end + ITEM_TAG_SUFFIX.len() - 1;
         let begin = bytes[..name_end].iter().rposition(|byte| *byte == b'<');
         if let Some(begin) = begin.filter(|begin| name_end - begin < TAG_BYTES_MAX) {
             let name = &bytes[begin + 1..name_end];
@@ -89,7 +93,7 @@ enum ChunkEnd {
     Failed,
 }
 
-fn read<R: Read>(file: Result<InitiationFile<'_, R>, FileError>) -> ParsedChunk {
+fn parse_chunk<R: Read>(file: Result<PaymentInitiationParser<'_, R>, FileError>) -> ParsedChunk {
     let mut records = Vec::new();
     let Ok(mut file) = file else { return ParsedChunk { records, end: ChunkEnd::Failed } };
     loop {
@@ -108,7 +112,7 @@ fn read<R: Read>(file: Result<InitiationFile<'_, R>, FileError>) -> ParsedChunk 
 
 /// A parallel message parser. See the module documentation.
 pub struct ParallelParser<'a, R> {
-    rules: &'a Rules,
+    rules: &'a PaymentFileRules,
     /// `None` once a single thread parses the remainder.
     splitter: Option<Splitter<R>>,
     /// Chunks whose records have not been emitted yet.
@@ -123,35 +127,35 @@ pub struct ParallelParser<'a, R> {
     is_shared: bool,
     ready: VecDeque<FileElement>,
     sequential: Option<Box<dyn ItemSource + 'a>>,
-    format: Format,
+    format: PaymentFileFormat,
 }
 
 impl<'a, R: Read + 'a> ParallelParser<'a, R> {
-    /// Like [`InitiationFile::open`]. A small file is parsed on the caller's thread only.
+    /// Like [`PaymentInitiationParser::open`]. A small file is parsed on the caller's thread only.
     ///
     /// # Errors
     /// Same as for the single-threaded parser.
-    pub fn open(file: R, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+    pub fn open(file: R, rules: &'a PaymentFileRules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
         Self::open_with_chunk_size(CHUNK_BYTES, file, rules)
     }
 
     fn open_with_chunk_size(
         chunk_bytes: usize,
         file: R,
-        rules: &'a Rules,
+        rules: &'a PaymentFileRules,
     ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
         let mut splitter = Splitter { file, rest: Vec::new(), chunk_bytes, is_at_end: false };
         let first = splitter.next_chunk().map_err(|error| read_error(0, &error))?.unwrap_or_default();
         let parse_sequentially = |first, splitter: Splitter<R>| {
             let file = Cursor::new(first).chain(Cursor::new(splitter.rest)).chain(splitter.file);
-            Ok(Box::new(InitiationFile::open(file, rules)?) as Box<dyn ItemSource + 'a>)
+            Ok(Box::new(PaymentInitiationParser::open(file, rules)?) as Box<dyn ItemSource + 'a>)
         };
         if splitter.rest.is_empty() {
             return parse_sequentially(first, splitter);
         }
-        let opened = InitiationFile::open(&first[..], rules);
-        let format = opened.as_ref().map_or(Format::CreditTransfer(9), ItemSource::format);
-        let ParsedChunk { records, end: ChunkEnd::BetweenItems(state) } = read(opened) else {
+        let opened = PaymentInitiationParser::open(&first[..], rules);
+        let format = opened.as_ref().map_or(PaymentFileFormat::CreditTransfer(9), ItemSource::format);
+        let ParsedChunk { records, end: ChunkEnd::BetweenItems(state) } = parse_chunk(opened) else {
             return parse_sequentially(first, splitter);
         };
         let mut chunks = Self {
@@ -161,7 +165,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
             offset: 0,
             items: 0,
             state,
-            parallelism: READERS,
+            parallelism: CONCURRENT_CHUNKS,
             is_shared: false,
             ready: VecDeque::new(),
             sequential: None,
@@ -192,7 +196,9 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         }
         let is_last = splitter.is_at_end && splitter.rest.is_empty();
         let (rules, state) = (self.rules, &self.state);
-        let read = |chunk: &[u8]| read(InitiationFile::resume((chunk, 0), rules, (**state).clone(), 0));
+        let read = |chunk: &[u8]| {
+            parse_chunk(PaymentInitiationParser::resume((chunk, 0), rules, (**state).clone(), 0))
+        };
         let parsed: Vec<ParsedChunk> = std::thread::scope(|scope| {
             let chunks = self.pending_chunks.iter().take(self.parallelism);
             let handles: Vec<_> = chunks.map(|chunk| scope.spawn(|| read(chunk))).collect();
@@ -216,7 +222,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
                 break;
             }
         }
-        self.parallelism = if is_as_expected { READERS.min(self.parallelism * 2) } else { 1 };
+        self.parallelism = if is_as_expected { CONCURRENT_CHUNKS.min(self.parallelism * 2) } else { 1 };
         if self.pending_chunks.is_empty() && is_last && self.splitter.is_some() {
             // The file is truncated between two items; the sequential parser reports that error.
             return self.resume_sequentially();
@@ -230,14 +236,18 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         read.extend_from_slice(&splitter.rest);
         let file = Cursor::new(read).chain(splitter.file);
         let state = (*self.state).clone();
-        self.sequential =
-            Some(Box::new(InitiationFile::resume((file, self.offset), self.rules, state, self.items)?));
+        self.sequential = Some(Box::new(PaymentInitiationParser::resume(
+            (file, self.offset),
+            self.rules,
+            state,
+            self.items,
+        )?));
         Ok(())
     }
 }
 
 fn read_error(offset: u64, error: &io::Error) -> FileError {
-    FileError::format(format!("byte {offset}"), error.to_string())
+    FileError::malformed(format!("byte {offset}"), error.to_string())
 }
 
 impl<'a, R: Read + 'a> ItemSource for ParallelParser<'a, R> {
@@ -256,7 +266,7 @@ impl<'a, R: Read + 'a> ItemSource for ParallelParser<'a, R> {
         }
     }
 
-    fn format(&self) -> Format {
+    fn format(&self) -> PaymentFileFormat {
         self.format
     }
 
@@ -317,18 +327,21 @@ mod tests {
         }
     }
 
-    fn open_sequential<'a>(bytes: &'a [u8], rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
-        Ok(Box::new(InitiationFile::open(bytes, rules)?))
+    fn open_sequential<'a>(
+        bytes: &'a [u8],
+        rules: &'a PaymentFileRules,
+    ) -> Result<Box<dyn ItemSource + 'a>, FileError> {
+        Ok(Box::new(PaymentInitiationParser::open(bytes, rules)?))
     }
 
     #[test]
     fn generated_message_is_valid() {
-        let (text, rules) = (message(&[3, 1, 2]), Rules::default());
+        let (text, rules) = (message(&[3, 1, 2]), PaymentFileRules::default());
         let (records, error) = collect_records(open_sequential(text.as_bytes(), &rules));
         assert_eq!((records.len(), error), (1 + 3 + 6, None));
     }
 
-    const HAZARDS: [&str; 8] = [
+    const CHUNK_BOUNDARY_TEST_SNIPPETS: [&str; 8] = [
         "<!-- <p:CdtTrfTxInf> -->",
         "<![CDATA[<p:CdtTrfTxInf>]]>",
         "<p:CdtTrfTxInf>",
@@ -345,18 +358,18 @@ mod tests {
         fn parallel_parser_matches_sequential_parser(
             blocks in proptest::collection::vec(1_usize..40, 1..4),
             chunk_bytes in 60_usize..3_000,
-            hazards in proptest::collection::vec((any::<prop::sample::Index>(), 0..HAZARDS.len()), 0..3),
+            hazards in proptest::collection::vec((any::<prop::sample::Index>(), 0..CHUNK_BOUNDARY_TEST_SNIPPETS.len()), 0..3),
             end in proptest::option::of(any::<prop::sample::Index>()),
         ) {
             let mut text = message(&blocks);
             for (index, hazard) in hazards {
                 let tags: Vec<usize> = text.match_indices('<').map(|(index, _)| index).collect();
-                text.insert_str(tags[index.index(tags.len())], HAZARDS[hazard]);
+                text.insert_str(tags[index.index(tags.len())], CHUNK_BOUNDARY_TEST_SNIPPETS[hazard]);
             }
             if let Some(end) = end {
                 text.truncate(end.index(text.len()));
             }
-            let rules = Rules::default();
+            let rules = PaymentFileRules::default();
             let sequential = collect_records(open_sequential(text.as_bytes(), &rules));
             let parallel = collect_records(ParallelParser::open_with_chunk_size(chunk_bytes, text.as_bytes(), &rules));
             prop_assert_eq!(parallel, sequential);

@@ -143,25 +143,25 @@ const fn repeated_element(
     ElementDecl { min, max, ..required(name, content, tag) }
 }
 
-const fn latest_only(name: &'static str, content: ContentModel) -> ElementDecl {
+const fn optional_since_latest(name: &'static str, content: ContentModel) -> ElementDecl {
     ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, Tag::None) }
 }
 
 /// Marks an element that the first version does not define.
-const fn since_second(part: ElementDecl) -> ElementDecl {
+const fn since_second_version(part: ElementDecl) -> ElementDecl {
     ElementDecl { since: SchemaVersion::Second, ..part }
 }
 
 /// Marks an element that has this form only in the first version.
-const fn first_only(part: ElementDecl) -> ElementDecl {
+const fn first_version_only(part: ElementDecl) -> ElementDecl {
     ElementDecl { until: SchemaVersion::First, ..part }
 }
 
-const fn skip(name: &'static str) -> ElementDecl {
+const fn ignored_element(name: &'static str) -> ElementDecl {
     optional(name, Any, Tag::None)
 }
 
-const fn skip_many(name: &'static str, max: u16) -> ElementDecl {
+const fn ignored_repeated_element(name: &'static str, max: u16) -> ElementDecl {
     repeated_element(name, Any, (0, max), Tag::None)
 }
 
@@ -169,22 +169,23 @@ const fn skip_many(name: &'static str, max: u16) -> ElementDecl {
 const DATE_CHARS_MAX: usize = 16;
 
 /// The root content of a `pain.001`.
-pub(super) const CREDIT_TRANSFER: &[ElementDecl] =
-    &[required("CstmrCdtTrfInitn", Sequence(TRANSFERS), Tag::None)];
+pub(super) const PAIN_001_ROOT: &[ElementDecl] =
+    &[required("CstmrCdtTrfInitn", Sequence(CREDIT_TRANSFER_INITIATION), Tag::None)];
 
 /// The root content of a `pain.008`.
-pub(super) const DIRECT_DEBIT: &[ElementDecl] = &[required("CstmrDrctDbtInitn", Sequence(DEBITS), Tag::None)];
+pub(super) const PAIN_008_ROOT: &[ElementDecl] =
+    &[required("CstmrDrctDbtInitn", Sequence(DIRECT_DEBIT_INITIATION), Tag::None)];
 
-const TRANSFERS: &[ElementDecl] = &[
+const CREDIT_TRANSFER_INITIATION: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
     repeated_element("PmtInf", Sequence(TRANSFER_BLOCK), (1, UNBOUNDED), Tag::Block),
-    since_second(skip_many("SplmtryData", UNBOUNDED)),
+    since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
-const DEBITS: &[ElementDecl] = &[
+const DIRECT_DEBIT_INITIATION: &[ElementDecl] = &[
     required("GrpHdr", Sequence(GROUP_HEADER), Tag::GroupHeader),
     repeated_element("PmtInf", Sequence(DEBIT_BLOCK), (1, UNBOUNDED), Tag::Block),
-    since_second(skip_many("SplmtryData", UNBOUNDED)),
+    since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const GROUP_HEADER: &[ElementDecl] = &[
@@ -194,8 +195,8 @@ const GROUP_HEADER: &[ElementDecl] = &[
     required("NbOfTxs", Text(15), Tag::Count),
     optional("CtrlSum", Text(20), Tag::Sum),
     required("InitgPty", Sequence(PARTY), Tag::Initiator),
-    skip("FwdgAgt"),
-    latest_only("InitnSrc", Any),
+    ignored_element("FwdgAgt"),
+    optional_since_latest("InitnSrc", Any),
 ];
 
 const AUTHORISATION: &[ElementDecl] =
@@ -203,52 +204,55 @@ const AUTHORISATION: &[ElementDecl] =
 
 const PARTY: &[ElementDecl] = &[
     optional("Nm", Text(140), Tag::PartyName),
-    skip("PstlAdr"),
+    ignored_element("PstlAdr"),
     optional("Id", Choice(PARTY_ID), Tag::None),
     optional("CtryOfRes", Text(2), Tag::None),
-    skip("CtctDtls"),
+    ignored_element("CtctDtls"),
 ];
 
 const PARTY_ID: &[ElementDecl] =
     &[required("OrgId", Sequence(ORGANISATION_ID), Tag::None), required("PrvtId", Any, Tag::None)];
 
 const ORGANISATION_ID: &[ElementDecl] = &[
-    first_only(optional("BICOrBEI", Text(11), Tag::PartyId)),
-    since_second(optional("AnyBIC", Text(11), Tag::PartyId)),
-    since_second(optional("LEI", Text(20), Tag::PartyId)),
+    first_version_only(optional("BICOrBEI", Text(11), Tag::PartyId)),
+    since_second_version(optional("AnyBIC", Text(11), Tag::PartyId)),
+    since_second_version(optional("LEI", Text(20), Tag::PartyId)),
     repeated_element("Othr", Sequence(OTHER_PARTY_ID), (0, UNBOUNDED), Tag::None),
 ];
 
-const OTHER_PARTY_ID: &[ElementDecl] =
-    &[required("Id", Text(35), Tag::PartyId), skip("SchmeNm"), optional("Issr", Text(35), Tag::None)];
+const OTHER_PARTY_ID: &[ElementDecl] = &[
+    required("Id", Text(35), Tag::PartyId),
+    ignored_element("SchmeNm"),
+    optional("Issr", Text(35), Tag::None),
+];
 
 const TRANSFER_BLOCK: &[ElementDecl] = &[
     required("PmtInfId", Text(35), Tag::BlockId),
     required("PmtMtd", Text(3), Tag::Method),
-    latest_only("ReqdAdvcTp", Any),
+    optional_since_latest("ReqdAdvcTp", Any),
     optional("BtchBookg", Text(5), Tag::None),
     optional("NbOfTxs", Text(15), Tag::Count),
     optional("CtrlSum", Text(20), Tag::Sum),
     optional("PmtTpInf", Sequence(TRANSFER_TYPE), Tag::None),
-    first_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), Tag::OnDay)),
-    since_second(required("ReqdExctnDt", Choice(DAY_OR_INSTANT), Tag::None)),
+    first_version_only(required("ReqdExctnDt", Text(DATE_CHARS_MAX), Tag::OnDay)),
+    since_second_version(required("ReqdExctnDt", Choice(DAY_OR_INSTANT), Tag::None)),
     optional("PoolgAdjstmntDt", Text(DATE_CHARS_MAX), Tag::None),
     required("Dbtr", Any, Tag::Debtor),
     required("DbtrAcct", Sequence(ACCOUNT), Tag::DebtorAccount),
     required("DbtrAgt", Any, Tag::None),
     optional("DbtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    since_second(optional("InstrForDbtrAgt", Text(140), Tag::None)),
+    since_second_version(optional("InstrForDbtrAgt", Text(140), Tag::None)),
     optional("UltmtDbtr", Any, Tag::UltimateDebtor),
     optional("ChrgBr", Text(4), Tag::None),
     optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    skip("ChrgsAcctAgt"),
-    repeated_element("CdtTrfTxInf", Sequence(TRANSFER), (1, UNBOUNDED), Tag::Item),
+    ignored_element("ChrgsAcctAgt"),
+    repeated_element("CdtTrfTxInf", Sequence(CREDIT_TRANSFER_TRANSACTION), (1, UNBOUNDED), Tag::Item),
 ];
 
 const DEBIT_BLOCK: &[ElementDecl] = &[
     required("PmtInfId", Text(35), Tag::BlockId),
     required("PmtMtd", Text(2), Tag::Method),
-    latest_only("ReqdAdvcTp", Any),
+    optional_since_latest("ReqdAdvcTp", Any),
     optional("BtchBookg", Text(5), Tag::None),
     optional("NbOfTxs", Text(15), Tag::Count),
     optional("CtrlSum", Text(20), Tag::Sum),
@@ -261,9 +265,9 @@ const DEBIT_BLOCK: &[ElementDecl] = &[
     optional("UltmtCdtr", Any, Tag::UltimateCreditor),
     optional("ChrgBr", Text(4), Tag::None),
     optional("ChrgsAcct", Sequence(ACCOUNT), Tag::OtherAccount),
-    skip("ChrgsAcctAgt"),
+    ignored_element("ChrgsAcctAgt"),
     optional("CdtrSchmeId", Any, Tag::CreditorScheme),
-    repeated_element("DrctDbtTxInf", Sequence(DEBIT), (1, UNBOUNDED), Tag::Item),
+    repeated_element("DrctDbtTxInf", Sequence(DIRECT_DEBIT_TRANSACTION), (1, UNBOUNDED), Tag::Item),
 ];
 
 const DAY_OR_INSTANT: &[ElementDecl] =
@@ -271,16 +275,16 @@ const DAY_OR_INSTANT: &[ElementDecl] =
 
 const TRANSFER_TYPE: &[ElementDecl] = &[
     optional("InstrPrty", Text(4), Tag::None),
-    first_only(skip("SvcLvl")),
-    since_second(skip_many("SvcLvl", UNBOUNDED)),
+    first_version_only(ignored_element("SvcLvl")),
+    since_second_version(ignored_repeated_element("SvcLvl", UNBOUNDED)),
     optional("LclInstrm", Choice(LONG_CODE), Tag::LocalInstrument),
     optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
 ];
 
 const DEBIT_TYPE: &[ElementDecl] = &[
     optional("InstrPrty", Text(4), Tag::None),
-    first_only(skip("SvcLvl")),
-    since_second(skip_many("SvcLvl", UNBOUNDED)),
+    first_version_only(ignored_element("SvcLvl")),
+    since_second_version(ignored_repeated_element("SvcLvl", UNBOUNDED)),
     optional("LclInstrm", Choice(LONG_CODE), Tag::LocalInstrument),
     optional("SeqTp", Text(4), Tag::None),
     optional("CtgyPurp", Choice(SHORT_CODE), Tag::CategoryPurpose),
@@ -294,63 +298,66 @@ const LONG_CODE: &[ElementDecl] =
 
 const ACCOUNT: &[ElementDecl] = &[
     ElementDecl { is_optional_in_latest: true, ..required("Id", Choice(ACCOUNT_ID), Tag::None) },
-    skip("Tp"),
+    ignored_element("Tp"),
     optional("Ccy", Text(3), Tag::None),
     optional("Nm", Text(70), Tag::None),
-    since_second(skip("Prxy")),
+    since_second_version(ignored_element("Prxy")),
 ];
 
 const ACCOUNT_ID: &[ElementDecl] =
     &[required("IBAN", Text(34), Tag::Iban), required("Othr", Sequence(OTHER_ACCOUNT_ID), Tag::None)];
 
-const OTHER_ACCOUNT_ID: &[ElementDecl] =
-    &[required("Id", Text(34), Tag::AccountOther), skip("SchmeNm"), optional("Issr", Text(35), Tag::None)];
+const OTHER_ACCOUNT_ID: &[ElementDecl] = &[
+    required("Id", Text(34), Tag::AccountOther),
+    ignored_element("SchmeNm"),
+    optional("Issr", Text(35), Tag::None),
+];
 
 const PAYMENT_ID: &[ElementDecl] = &[
     optional("InstrId", Text(35), Tag::InstructionId),
     required("EndToEndId", Text(35), Tag::EndToEndId),
-    since_second(optional("UETR", Text(36), Tag::None)),
+    since_second_version(optional("UETR", Text(36), Tag::None)),
 ];
 
-const TRANSFER: &[ElementDecl] = &[
+const CREDIT_TRANSFER_TRANSACTION: &[ElementDecl] = &[
     required("PmtId", Sequence(PAYMENT_ID), Tag::None),
     optional("PmtTpInf", Sequence(TRANSFER_TYPE), Tag::None),
     required("Amt", Choice(AMOUNT), Tag::None),
-    skip("XchgRateInf"),
+    ignored_element("XchgRateInf"),
     optional("ChrgBr", Text(4), Tag::None),
-    latest_only("MndtRltdInf", Any),
-    skip("ChqInstr"),
+    optional_since_latest("MndtRltdInf", Any),
+    ignored_element("ChqInstr"),
     optional("UltmtDbtr", Any, Tag::UltimateDebtor),
-    skip("IntrmyAgt1"),
+    ignored_element("IntrmyAgt1"),
     optional("IntrmyAgt1Acct", Sequence(ACCOUNT), Tag::OtherAccount),
-    skip("IntrmyAgt2"),
+    ignored_element("IntrmyAgt2"),
     optional("IntrmyAgt2Acct", Sequence(ACCOUNT), Tag::OtherAccount),
-    skip("IntrmyAgt3"),
+    ignored_element("IntrmyAgt3"),
     optional("IntrmyAgt3Acct", Sequence(ACCOUNT), Tag::OtherAccount),
-    skip("CdtrAgt"),
+    ignored_element("CdtrAgt"),
     optional("CdtrAgtAcct", Sequence(ACCOUNT), Tag::OtherAccount),
     optional("Cdtr", Any, Tag::Creditor),
     optional("CdtrAcct", Sequence(ACCOUNT), Tag::CreditorAccount),
     optional("UltmtCdtr", Any, Tag::UltimateCreditor),
-    skip_many("InstrForCdtrAgt", UNBOUNDED),
-    skip("InstrForDbtrAgt"),
+    ignored_repeated_element("InstrForCdtrAgt", UNBOUNDED),
+    ignored_element("InstrForDbtrAgt"),
     optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
-    skip_many("RgltryRptg", 10),
-    skip("Tax"),
-    skip_many("RltdRmtInf", 10),
+    ignored_repeated_element("RgltryRptg", 10),
+    ignored_element("Tax"),
+    ignored_repeated_element("RltdRmtInf", 10),
     optional("RmtInf", Sequence(REMITTANCE), Tag::None),
-    since_second(skip_many("SplmtryData", UNBOUNDED)),
+    since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const AMOUNT: &[ElementDecl] = &[
     required("InstdAmt", Text(20), Tag::Amount),
-    required("EqvtAmt", Sequence(EQUIVALENT), Tag::EquivalentAmount),
+    required("EqvtAmt", Sequence(EQUIVALENT_AMOUNT), Tag::EquivalentAmount),
 ];
 
-const EQUIVALENT: &[ElementDecl] =
+const EQUIVALENT_AMOUNT: &[ElementDecl] =
     &[required("Amt", Text(20), Tag::Amount), required("CcyOfTrf", Text(3), Tag::None)];
 
-const DEBIT: &[ElementDecl] = &[
+const DIRECT_DEBIT_TRANSACTION: &[ElementDecl] = &[
     required("PmtId", Sequence(PAYMENT_ID), Tag::None),
     optional("PmtTpInf", Sequence(DEBIT_TYPE), Tag::None),
     required("InstdAmt", Text(20), Tag::Amount),
@@ -364,30 +371,31 @@ const DEBIT: &[ElementDecl] = &[
     optional("UltmtDbtr", Any, Tag::UltimateDebtor),
     optional("InstrForCdtrAgt", Text(140), Tag::None),
     optional("Purp", Choice(SHORT_CODE), Tag::Purpose),
-    skip_many("RgltryRptg", 10),
-    skip("Tax"),
-    skip_many("RltdRmtInf", 10),
+    ignored_repeated_element("RgltryRptg", 10),
+    ignored_element("Tax"),
+    ignored_repeated_element("RltdRmtInf", 10),
     optional("RmtInf", Sequence(REMITTANCE), Tag::None),
-    since_second(skip_many("SplmtryData", UNBOUNDED)),
+    since_second_version(ignored_repeated_element("SplmtryData", UNBOUNDED)),
 ];
 
 const REMITTANCE: &[ElementDecl] = &[
     repeated_element("Ustrd", Text(140), (0, UNBOUNDED), Tag::Unstructured),
-    repeated_element("Strd", Sequence(STRUCTURED), (0, UNBOUNDED), Tag::None),
+    repeated_element("Strd", Sequence(STRUCTURED_REMITTANCE), (0, UNBOUNDED), Tag::None),
 ];
 
-const STRUCTURED: &[ElementDecl] = &[
-    skip_many("RfrdDocInf", UNBOUNDED),
-    skip("RfrdDocAmt"),
+const STRUCTURED_REMITTANCE: &[ElementDecl] = &[
+    ignored_repeated_element("RfrdDocInf", UNBOUNDED),
+    ignored_element("RfrdDocAmt"),
     optional("CdtrRefInf", Sequence(CREDITOR_REFERENCE), Tag::None),
-    skip("Invcr"),
-    skip("Invcee"),
-    since_second(skip("TaxRmt")),
-    since_second(skip("GrnshmtRmt")),
+    ignored_element("Invcr"),
+    ignored_element("Invcee"),
+    since_second_version(ignored_element("TaxRmt")),
+    since_second_version(ignored_element("GrnshmtRmt")),
     repeated_element("AddtlRmtInf", Text(140), (0, 3), Tag::Remittance),
 ];
 
-const CREDITOR_REFERENCE: &[ElementDecl] = &[skip("Tp"), optional("Ref", Text(35), Tag::Reference)];
+const CREDITOR_REFERENCE: &[ElementDecl] =
+    &[ignored_element("Tp"), optional("Ref", Text(35), Tag::Reference)];
 
 /// The parser's position within an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

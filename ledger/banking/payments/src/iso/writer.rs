@@ -15,7 +15,7 @@ impl<W: Write> XmlWriter<W> {
     ///
     /// # Errors
     /// Returns an error if writing to `out` fails.
-    pub fn message(mut out: W, name: &str, body: &'static str) -> io::Result<Self> {
+    pub fn start_message(mut out: W, name: &str, body: &'static str) -> io::Result<Self> {
         write!(
             out,
             "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Document xmlns=\"urn:iso:std:iso:20022:tech:xsd:{name}\">\n"
@@ -28,7 +28,7 @@ impl<W: Write> XmlWriter<W> {
     /// Opens an element.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
+    /// Same as [`XmlWriter::start_message`].
     pub fn open(&mut self, name: &'static str) -> io::Result<()> {
         self.indent()?;
         self.open.push(name);
@@ -38,7 +38,7 @@ impl<W: Write> XmlWriter<W> {
     /// Closes the most recently opened element.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
+    /// Same as [`XmlWriter::start_message`].
     pub fn close(&mut self) -> io::Result<()> {
         let name = self.open.pop().unwrap_or_default();
         self.indent()?;
@@ -48,7 +48,7 @@ impl<W: Write> XmlWriter<W> {
     /// Writes an element with text content.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
+    /// Same as [`XmlWriter::start_message`].
     pub fn text(&mut self, name: &str, text: &str) -> io::Result<()> {
         self.indent()?;
         write!(self.out, "<{name}>")?;
@@ -59,7 +59,7 @@ impl<W: Write> XmlWriter<W> {
     /// Writes an element with text content, unless the text is empty.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
+    /// Same as [`XmlWriter::start_message`].
     pub fn optional_text(&mut self, name: &str, text: &str) -> io::Result<()> {
         if text.is_empty() { Ok(()) } else { self.text(name, text) }
     }
@@ -67,18 +67,19 @@ impl<W: Write> XmlWriter<W> {
     /// Writes an amount with its currency.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
+    /// Same as [`XmlWriter::start_message`].
     pub fn amount(&mut self, name: &str, minor: u128, ledger: u32) -> io::Result<()> {
         self.indent()?;
-        let (code, money) = (crate::values::currency_code(ledger), crate::values::money(minor, ledger));
+        let (code, money) =
+            (crate::values::currency_code(ledger), crate::values::format_money(minor, ledger));
         writeln!(self.out, "<{name} Ccy=\"{code}\">{money}</{name}>")
     }
 
     /// Writes an amount that is not valid for its currency, preserving its decimal places.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
-    pub fn raw_amount(&mut self, name: &str, sum: crate::item::Sum, ledger: u32) -> io::Result<()> {
+    /// Same as [`XmlWriter::start_message`].
+    pub fn raw_amount(&mut self, name: &str, sum: crate::item::ControlSum, ledger: u32) -> io::Result<()> {
         self.indent()?;
         writeln!(self.out, "<{name} Ccy=\"{}\">{sum}</{name}>", crate::values::currency_code(ledger))
     }
@@ -86,8 +87,8 @@ impl<W: Write> XmlWriter<W> {
     /// Writes text inside nested elements, such as `Tp/CdOrPrtry/Cd`.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
-    pub fn nested(&mut self, path: &[&'static str], text: &str) -> io::Result<()> {
+    /// Same as [`XmlWriter::start_message`].
+    pub fn write_nested_text(&mut self, path: &[&'static str], text: &str) -> io::Result<()> {
         let Some((last, ancestors)) = path.split_last() else { return Ok(()) };
         for name in ancestors {
             self.open(name)?;
@@ -102,7 +103,7 @@ impl<W: Write> XmlWriter<W> {
     /// Closes all open elements and the root.
     ///
     /// # Errors
-    /// Same as [`XmlWriter::message`].
+    /// Same as [`XmlWriter::start_message`].
     pub fn end(mut self) -> io::Result<W> {
         while !self.open.is_empty() {
             self.close()?;

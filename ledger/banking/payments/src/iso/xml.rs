@@ -3,10 +3,10 @@
 //! Input must be UTF-8. The caller transcodes the document from its declared encoding.
 //!
 //! **Rejected input.** Document type declarations, and therefore custom entities; processing instructions;
-//! elements nested deeper than `DEPTH_MAX`; tags, text and comments longer than `TOKEN_BYTES_MAX`;
+//! elements nested deeper than `XML_DEPTH_MAX`; tags, text and comments longer than `TOKEN_BYTES_MAX`;
 //! malformed XML. Memory use does not depend on the file's content.
 
-use crate::parser_bounds::{TokenBytes, TokenLimiter};
+use crate::parser_bounds::{TokenByteCounter, TokenLimiter};
 use crate::reason::FileError;
 use fen_messages::{LocalizableMessage, message};
 use quick_xml::events::{BytesStart, Event};
@@ -14,7 +14,7 @@ use quick_xml::{Reader, XmlVersion};
 use std::io::{BufReader, Chain, Cursor, Read};
 
 /// Maximum nesting depth. The messages have at most 15 levels.
-pub(crate) const DEPTH_MAX: usize = 32;
+pub(crate) const XML_DEPTH_MAX: usize = 32;
 
 /// Maximum length of a tag, text or comment.
 pub(crate) const TOKEN_BYTES_MAX: usize = 64 << 10;
@@ -25,18 +25,18 @@ const ATTRIBUTES_MAX: usize = 16;
 /// The next token in the document.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Token {
-    /// A start tag. See [`Xml::name`] and [`Xml::attribute`].
+    /// A start tag. See [`XmlReader::name`] and [`XmlReader::attribute`].
     Open,
-    /// An end tag. If the element has no children, [`Xml::text`] returns its content.
+    /// An end tag. If the element has no children, [`XmlReader::text`] returns its content.
     Close,
     /// The end of the document.
     End,
 }
 
 /// A streaming XML reader. See the module documentation.
-pub struct Xml<R> {
+pub struct XmlReader<R> {
     reader: Reader<BufReader<TokenLimiter<R>>>,
-    token_bytes: TokenBytes,
+    token_bytes: TokenByteCounter,
     buffer: Vec<u8>,
     name: String,
     attributes: Vec<(String, String)>,
@@ -52,7 +52,7 @@ pub struct Xml<R> {
 /// A document fragment, prefixed with the start tags that are open where it begins.
 pub(crate) type Fragment<R> = Chain<Cursor<Vec<u8>>, R>;
 
-impl<R: Read> Xml<Fragment<R>> {
+impl<R: Read> XmlReader<Fragment<R>> {
     /// Resumes reading at byte `offset` of a document, inside the given elements.
     pub(crate) fn resume_at(names: &[String], file: R, offset: u64) -> Result<Self, FileError> {
         let tags = names.iter().fold(String::new(), |tags, name| tags + "<" + name + ">");
@@ -66,7 +66,7 @@ impl<R: Read> Xml<Fragment<R>> {
     }
 }
 
-impl<R: Read> Xml<R> {
+impl<R: Read> XmlReader<R> {
     /// Creates a reader for a document.
     pub fn new(file: R) -> Self {
         let (limiter, token_bytes) = TokenLimiter::new(file, TOKEN_BYTES_MAX);
@@ -116,7 +116,7 @@ impl<R: Read> Xml<R> {
     }
 
     pub(crate) fn format_error(&self, message: impl Into<LocalizableMessage>) -> FileError {
-        FileError::format(format!("byte {}", self.position()), message)
+        FileError::malformed(format!("byte {}", self.position()), message)
     }
 
     /// Advances to the next tag.
@@ -146,7 +146,7 @@ impl<R: Read> Xml<R> {
                     };
                     state
                         .handle(event)
-                        .map_err(|message| FileError::format(format!("byte {position}"), message))
+                        .map_err(|message| FileError::malformed(format!("byte {position}"), message))
                 }
                 Err(error) => Err(self.format_error(message!("error-malformed-xml", error))),
             };
@@ -217,8 +217,8 @@ impl EventState<'_> {
             return Err("the document has more than one root element".into());
         }
         *self.depth += 1;
-        if *self.depth > DEPTH_MAX {
-            return Err(format!("elements are nested deeper than {DEPTH_MAX} levels"));
+        if *self.depth > XML_DEPTH_MAX {
+            return Err(format!("elements are nested deeper than {XML_DEPTH_MAX} levels"));
         }
         self.name.clear();
         self.name.push_str(start.name().as_ref());

@@ -1,9 +1,9 @@
 //! Finds the payments of earlier files that are not stored locally, by querying the ledger for their ids.
 
-use super::{DuplicateMatch, FileOverlap, Items, MatchConfidence, confidence};
+use super::{DuplicateMatch, FileOverlap, ItemReader, MatchConfidence, confidence};
 use crate::file_store::FileInspection;
 use crate::ids::FileIds;
-use crate::item::{Item, Operation};
+use crate::item::{Item, ItemOperation};
 use crate::item_hash::hash;
 use crate::ledger::PaymentLedger;
 use crate::run::RunError;
@@ -17,7 +17,7 @@ pub(super) fn find_in_remote_files(
     ledger: &dyn PaymentLedger,
     (files, remote_files): (&[BatchEntry], &[u32]),
     inspected: &FileInspection,
-    mut items: Items<'_>,
+    mut items: ItemReader<'_>,
     (found, overlaps): (&[DuplicateMatch], &mut [FileOverlap]),
 ) -> Result<Vec<DuplicateMatch>, RunError> {
     let is_new = |(position, _): &(u64, Item)| {
@@ -77,7 +77,7 @@ fn find_in_ledger(
     for is_first in [true, false] {
         let id = |(position, item): &&(u64, Item)| {
             let discriminator = item.disambiguator.clone().filter(|_| !is_first);
-            file_ids.item(&Item { disambiguator: discriminator, ..item.clone() }, *position)
+            file_ids.item_id(&Item { disambiguator: discriminator, ..item.clone() }, *position)
         };
         if candidates.is_empty() {
             break;
@@ -94,7 +94,7 @@ fn find_in_ledger(
                 continue;
             };
             // A loan event is posted in parts, which differ from the item's amount.
-            let is_plain = item.operation == Operation::Transfer;
+            let is_plain = item.operation == ItemOperation::Transfer;
             if is_plain && transfer.credit_account_id.get() != item.credit {
                 others.extend(item.disambiguator.is_some().then_some(candidate));
                 continue;

@@ -1,10 +1,10 @@
 //! Compares a window of the new file's items with the payment index of a file that is stored locally.
 
-use super::{DuplicateMatch, Items, MatchConfidence, confidence};
+use super::{DuplicateMatch, ItemReader, MatchConfidence, confidence};
 use crate::file_store::FileStore;
-use crate::item_outcomes::Spool;
+use crate::item_outcomes::OutcomeFile;
 use crate::outcome::{IsoStatus, Outcome};
-use crate::payment_index::{HashFilter, IndexedPayment, RUN_ITEMS as WINDOW};
+use crate::payment_index::{HashFilter, ITEMS_PER_RUN as WINDOW, IndexedPayment};
 use crate::run::RunError;
 use fen_book::payment_files::{BatchEntry, BatchFile};
 
@@ -42,7 +42,7 @@ impl FreeSlots {
 }
 
 /// A window of the new file's items, sorted by their matching key.
-pub(super) struct Window {
+pub(super) struct ItemMatchWindow {
     pub(super) payments: Vec<IndexedPayment>,
     /// The items not matched yet, so that none is counted twice.
     free: FreeSlots,
@@ -51,8 +51,8 @@ pub(super) struct Window {
     filter: HashFilter,
 }
 
-impl Window {
-    pub(super) fn read(items: &mut Items<'_>, file: &BatchFile) -> Result<Self, RunError> {
+impl ItemMatchWindow {
+    pub(super) fn read(items: &mut ItemReader<'_>, file: &BatchFile) -> Result<Self, RunError> {
         let mut payments = Vec::new();
         while payments.len() < WINDOW
             && let Some((position, item)) = items.next()?
@@ -67,14 +67,14 @@ impl Window {
 
     /// Searches an earlier file for the items. Returns `false` if that file or its outcomes are not stored
     /// locally.
-    pub(super) fn compare(
+    pub(super) fn match_earlier_file(
         &mut self,
         file_dir: &FileStore,
         entry: &BatchEntry,
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
         let Ok(mut runs) = file_dir.index(entry) else { return Ok(false) };
-        let mut outcomes: Option<Spool> = None;
+        let mut outcomes: Option<OutcomeFile> = None;
         // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
         let (mut free, mut others) = (self.free.clone(), Vec::new());
         while let Some(run) = runs.next(&self.filter)? {
@@ -154,7 +154,7 @@ impl Window {
         file_dir: &FileStore,
         entry: &BatchEntry,
         (previous, (confidence, slot)): (&IndexedPayment, (MatchConfidence, usize)),
-        (free, outcomes): (&mut FreeSlots, &mut Option<Spool>),
+        (free, outcomes): (&mut FreeSlots, &mut Option<OutcomeFile>),
         found: &mut dyn FnMut(MatchConfidence, DuplicateMatch),
     ) -> Result<bool, RunError> {
         if outcomes.is_none() {

@@ -12,7 +12,7 @@ use fen_terms::Day;
 use std::io::{self, Write};
 
 /// Writes an entry. `details` holds the payer's details, if they are stored locally.
-pub(super) fn entry<W: Write>(
+pub(super) fn write_statement_entry<W: Write>(
     writer: &mut XmlWriter<W>,
     line: &StatementLine,
     (is_credit, amount, ledger): (bool, u128, u32),
@@ -28,26 +28,26 @@ pub(super) fn entry<W: Write>(
     if loan_posting(transfer) == Some("reversed") || ids::is_reversal(transfer) {
         writer.text("RvslInd", "true")?;
     }
-    writer.nested(&["Sts", "Cd"], "BOOK")?;
-    writer.nested(&["BookgDt", "Dt"], &day(line.booked_on))?;
-    writer.nested(&["ValDt", "Dt"], &day(line.value_on))?;
+    writer.write_nested_text(&["Sts", "Cd"], "BOOK")?;
+    writer.write_nested_text(&["BookgDt", "Dt"], &day(line.booked_on))?;
+    writer.write_nested_text(&["ValDt", "Dt"], &day(line.value_on))?;
     writer.text("AcctSvcrRef", &id)?;
-    writer.nested(&["BkTxCd", "Prtry", "Cd"], &transfer.code.to_string())?;
+    writer.write_nested_text(&["BkTxCd", "Prtry", "Cd"], &transfer.code.to_string())?;
     writer.open("NtryDtls")?;
     writer.open("TxDtls")?;
-    references(writer, &id, is_credit, details)?;
+    write_references(writer, &id, is_credit, details)?;
     writer.amount("Amt", amount, ledger)?;
     writer.text("CdtDbtInd", direction)?;
-    parties(writer, line, is_credit, details)?;
+    write_counterparty(writer, line, is_credit, details)?;
     if let Some(details) = details {
-        remittance(writer, details)?;
+        write_remittance(writer, details)?;
     }
     writer.close()?;
     writer.close()?;
     writer.close()
 }
 
-fn references<W: Write>(
+fn write_references<W: Write>(
     writer: &mut XmlWriter<W>,
     id: &str,
     is_credit: bool,
@@ -67,7 +67,7 @@ fn references<W: Write>(
 }
 
 /// Writes the counterparty of the entry.
-fn parties<W: Write>(
+fn write_counterparty<W: Write>(
     writer: &mut XmlWriter<W>,
     line: &StatementLine,
     is_credit: bool,
@@ -108,12 +108,16 @@ fn related_party<W: Write>(
     id: &str,
 ) -> io::Result<()> {
     if id.is_empty() {
-        return if name.is_empty() { Ok(()) } else { writer.nested(&[element, "Pty", "Nm"], name) };
+        return if name.is_empty() {
+            Ok(())
+        } else {
+            writer.write_nested_text(&[element, "Pty", "Nm"], name)
+        };
     }
     writer.open(element)?;
     writer.open("Pty")?;
     writer.optional_text("Nm", name)?;
-    writer.nested(&["Id", "PrvtId", "Othr", "Id"], id)?;
+    writer.write_nested_text(&["Id", "PrvtId", "Othr", "Id"], id)?;
     writer.close()?;
     writer.close()
 }
@@ -121,13 +125,13 @@ fn related_party<W: Write>(
 /// Writes an account's `Id`: its IBAN if the payment specified it that way, otherwise its ledger id.
 pub(super) fn account_id<W: Write>(writer: &mut XmlWriter<W>, id: AccountId, name: &str) -> io::Result<()> {
     if crate::values::iban_account(name) == Ok(id.get()) {
-        writer.nested(&["Id", "IBAN"], name)
+        writer.write_nested_text(&["Id", "IBAN"], name)
     } else {
-        writer.nested(&["Id", "Othr", "Id"], &format_id(id.get()))
+        writer.write_nested_text(&["Id", "Othr", "Id"], &format_id(id.get()))
     }
 }
 
-fn remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInfo) -> io::Result<()> {
+fn write_remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInfo) -> io::Result<()> {
     let texts = &details.texts;
     if texts.remittance.is_empty() && texts.reference.is_empty() {
         return Ok(());
@@ -137,7 +141,7 @@ fn remittance<W: Write>(writer: &mut XmlWriter<W>, details: &RemittanceInfo) -> 
         writer.text("Ustrd", line)?;
     }
     if !texts.reference.is_empty() {
-        writer.nested(&["Strd", "CdtrRefInf", "Ref"], &texts.reference)?;
+        writer.write_nested_text(&["Strd", "CdtrRefInf", "Ref"], &texts.reference)?;
     }
     writer.close()
 }

@@ -3,11 +3,11 @@
 use super::{ReportElement, ReportError, for_each_with_outcome};
 use crate::file_store::StoredFile;
 use crate::ids::FileIds;
-use crate::item::{DUE, Item};
+use crate::item::{AMOUNT_DUE_SENTINEL, Item};
 use crate::outcome::{IsoStatus, Outcome};
-use crate::plan::LOAN;
+use crate::plan::LOAN_ID_LABEL;
 use crate::reason::Reason;
-use crate::values::{currency_code, format_id, money};
+use crate::values::{currency_code, format_id, format_money};
 use fen_tabular::as_text_cell;
 use serde_json::json;
 use std::io::Write;
@@ -27,7 +27,7 @@ const HEADER: &str = "position,block,id,act,debit_account,credit_account,loan_id
 ///
 /// # Errors
 /// See [`ReportError`].
-pub fn write(
+pub fn write_item_outcomes(
     out: &mut impl Write,
     stored_file: &StoredFile,
     is_cancelled: bool,
@@ -42,11 +42,12 @@ pub fn write(
             ReportElement::Block(next) => block = next.id,
             ReportElement::Item(position, mut item, outcome) => {
                 if item.opens_unnamed_loan() && outcome.status.iso_status() == IsoStatus::Settled {
-                    item.loan_id = FileIds::derived(stored_file.ids.item(&item, position), LOAN);
+                    item.loan_id =
+                        FileIds::derive_id(stored_file.ids.item_id(&item, position), LOAN_ID_LABEL);
                 }
                 match format {
-                    LineFormat::Csv => csv(out, position + 1, &block, &item, &outcome)?,
-                    LineFormat::Ndjson => ndjson(out, position + 1, &block, &item, &outcome)?,
+                    LineFormat::Csv => write_csv_row(out, position + 1, &block, &item, &outcome)?,
+                    LineFormat::Ndjson => write_ndjson_line(out, position + 1, &block, &item, &outcome)?,
                 }
             }
         }
@@ -64,7 +65,7 @@ fn result_text<'a>(item: &'a Item, outcome: &Outcome) -> &'a str {
     }
 }
 
-fn csv(
+fn write_csv_row(
     out: &mut impl Write,
     position: u64,
     block: &str,
@@ -72,9 +73,9 @@ fn csv(
     outcome: &Outcome,
 ) -> std::io::Result<()> {
     write!(out, "{position},")?;
-    cell(out, block)?;
+    write_csv_cell(out, block)?;
     out.write_all(b",")?;
-    cell(out, &item.end_to_end_id)?;
+    write_csv_cell(out, &item.end_to_end_id)?;
     write!(
         out,
         ",{},{},{},{},{},{},{},{},{},",
@@ -84,20 +85,20 @@ fn csv(
         format_id(item.loan_id),
         amount(item),
         currency_code(item.ledger),
-        money(outcome.moved, item.ledger),
+        format_money(outcome.moved, item.ledger),
         outcome.status.iso_status().code(),
         outcome.status.reason().map_or("", |reason| reason.code()),
     )?;
-    cell(out, result_text(item, outcome))?;
+    write_csv_cell(out, result_text(item, outcome))?;
     writeln!(out, ",{}", outcome.timestamp)
 }
 
 fn amount(item: &Item) -> String {
-    if item.amount == DUE { "due".to_owned() } else { money(item.amount, item.ledger) }
+    if item.amount == AMOUNT_DUE_SENTINEL { "due".to_owned() } else { format_money(item.amount, item.ledger) }
 }
 
 /// Writes a cell, quoted if necessary. Text that a spreadsheet would interpret as a formula is escaped.
-fn cell(out: &mut impl Write, text: &str) -> std::io::Result<()> {
+fn write_csv_cell(out: &mut impl Write, text: &str) -> std::io::Result<()> {
     let cell = as_text_cell(text);
     if cell.contains([',', '"', '\n', '\r']) {
         write!(out, "\"{}\"", cell.replace('"', "\"\""))
@@ -106,7 +107,7 @@ fn cell(out: &mut impl Write, text: &str) -> std::io::Result<()> {
     }
 }
 
-fn ndjson(
+fn write_ndjson_line(
     out: &mut impl Write,
     position: u64,
     block: &str,
@@ -123,7 +124,7 @@ fn ndjson(
         "loan_id": format_id(item.loan_id),
         "amount": amount(item),
         "currency": currency_code(item.ledger),
-        "moved": money(outcome.moved, item.ledger),
+        "moved": format_money(outcome.moved, item.ledger),
         "status": outcome.status.iso_status().code(),
         "reason": outcome.status.reason().map(Reason::code),
         "answer": result_text(item, outcome),

@@ -6,8 +6,8 @@ pub mod statement;
 pub mod status_report;
 
 use crate::file_store::{FileStoreError, StoredFile};
-use crate::item::{Block, FileElement, Item};
-use crate::item_outcomes::Spool;
+use crate::item::{FileElement, Item, PaymentBlock};
+use crate::item_outcomes::OutcomeFile;
 use crate::outcome::{IsoStatus, Outcome};
 use std::io;
 use uuid::Uuid;
@@ -43,7 +43,7 @@ impl From<io::Error> for ReportError {
 #[derive(Debug)]
 pub(crate) enum ReportElement {
     /// The start of a block.
-    Block(Block),
+    Block(PaymentBlock),
     /// An item and its outcome.
     Item(u64, Item, Outcome),
 }
@@ -54,8 +54,8 @@ pub(crate) fn for_each_with_outcome(
     is_cancelled: bool,
     mut visit: impl FnMut(ReportElement) -> Result<(), ReportError>,
 ) -> Result<(), ReportError> {
-    let mut spool: Spool = stored_file.spool()?;
-    let mut source = stored_file.source()?;
+    let mut spool: OutcomeFile = stored_file.open_outcomes()?;
+    let mut source = stored_file.open_items()?;
     let mut position = 0;
     while let Some(element) = source.next_element()? {
         match element {

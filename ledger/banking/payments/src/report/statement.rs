@@ -13,7 +13,7 @@
 //! difference between the balances before and after it, so the entries sum to the difference between the
 //! opening and closing balances.
 
-use super::entry::{account_id, entry};
+use super::entry::{account_id, write_statement_entry};
 use super::{message_id, short_hash};
 use crate::iso::writer::XmlWriter;
 use crate::texts::{RemittanceInfo, RemittanceStore};
@@ -25,14 +25,14 @@ use std::io::{self, Write};
 
 /// The message type.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Kind {
+pub enum StatementMessageType {
     /// A statement for a period: `camt.053`.
     Statement,
     /// A debit and credit notification: `camt.054`.
     Notification,
 }
 
-impl Kind {
+impl StatementMessageType {
     /// Returns the message name and version.
     pub const fn name(self) -> &'static str {
         match self {
@@ -46,7 +46,7 @@ impl Kind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StatementRequest<'a> {
     /// The message type.
-    pub kind: Kind,
+    pub kind: StatementMessageType,
     /// The first and last day, as printed in the message.
     pub days: (Day, Day),
     /// The creation time of the response, in ISO 8601.
@@ -65,7 +65,8 @@ pub struct StatementContext {
 /// A callback that returns a page of an account's statement, oldest entry first, and the cursor of the next
 /// page; `None` if the account does not exist. Its argument is the cursor of the requested page, or `None`
 /// for the first.
-pub type Pages<'a, E> = dyn FnMut(Option<&str>) -> Result<Option<(Statement, Option<String>)>, E> + 'a;
+pub type StatementPageFetcher<'a, E> =
+    dyn FnMut(Option<&str>) -> Result<Option<(Statement, Option<String>)>, E> + 'a;
 
 /// An error while generating a statement.
 #[derive(Debug)]
@@ -100,7 +101,7 @@ struct SideTotals {
 pub fn write<E>(
     out: impl Write,
     request: &StatementRequest<'_>,
-    pages: &mut Pages<'_, E>,
+    pages: &mut StatementPageFetcher<'_, E>,
 ) -> Result<(), StatementError<E>> {
     let today = request.days.1.plus_days(1).unwrap_or(request.days.1);
     write_with_context(
@@ -119,7 +120,7 @@ pub fn write_with_context<E>(
     out: impl Write,
     request: &StatementRequest<'_>,
     context: &mut StatementContext,
-    pages: &mut Pages<'_, E>,
+    pages: &mut StatementPageFetcher<'_, E>,
 ) -> Result<(), StatementError<E>> {
     let (mut credits, mut debits) = (SideTotals::default(), SideTotals::default());
     let (mut iban, mut lookups) = (String::new(), 0);
@@ -137,14 +138,14 @@ pub fn write_with_context<E>(
         Ok(())
     })?;
     let (account, ledger) = (&scanned.account, scanned.account.ledger.get());
-    let is_statement = request.kind == Kind::Statement;
+    let is_statement = request.kind == StatementMessageType::Statement;
     let (message, body) =
         if is_statement { ("BkToCstmrStmt", "Stmt") } else { ("BkToCstmrDbtCdtNtfctn", "Ntfctn") };
     let (from, requested_to) = request.days;
     let is_closed = requested_to < context.today;
     let to = if is_closed { requested_to } else { context.today };
     let id = statement_id(request, (from.min(to), to, is_closed), &scanned);
-    let mut writer = XmlWriter::message(out, request.kind.name(), message)?;
+    let mut writer = XmlWriter::start_message(out, request.kind.name(), message)?;
     writer.open("GrpHdr")?;
     writer.text("MsgId", &message_id(&id, request.created))?;
     writer.text("CreDtTm", request.created)?;
@@ -161,13 +162,14 @@ pub fn write_with_context<E>(
     writer.text("Ccy", currency_code(ledger))?;
     writer.close()?;
     if is_statement {
-        balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening, ledger)?;
-        balance(&mut writer, (if is_closed { "CLBD" } else { "ITBD" }, to), &scanned.closing, ledger)?;
+        write_balance(&mut writer, ("OPBD", from.min(to)), &scanned.opening, ledger)?;
+        write_balance(&mut writer, (if is_closed { "CLBD" } else { "ITBD" }, to), &scanned.closing, ledger)?;
     }
-    summary(&mut writer, (credits, debits), ledger)?;
+    write_transaction_summary(&mut writer, (credits, debits), ledger)?;
     for_each_entry(pages, scanned.lines, |line, credit, amount| {
         let details = context.payment_details.for_line(line);
-        entry(&mut writer, line, (credit, amount, ledger), details.as_ref()).map_err(StatementError::from)
+        write_statement_entry(&mut writer, line, (credit, amount, ledger), details.as_ref())
+            .map_err(StatementError::from)
     })?;
     writer.end()?;
     Ok(())
@@ -211,7 +213,7 @@ struct StatementAccount {
 /// Iterates over up to `lines_max` entries. For each one that changes the balance, calls the callback with
 /// whether it is a credit and its amount.
 fn for_each_entry<E>(
-    pages: &mut Pages<'_, E>,
+    pages: &mut StatementPageFetcher<'_, E>,
     lines_max: u64,
     mut visit: impl FnMut(&StatementLine, bool, u128) -> Result<(), StatementError<E>>,
 ) -> Result<StatementAccount, StatementError<E>> {
@@ -226,7 +228,7 @@ fn for_each_entry<E>(
         let mut progress = if let Some(scanned) = scanned.take() {
             scanned
         } else {
-            let opening = balances(page.opening)?;
+            let opening = require_balances(page.opening)?;
             StatementAccount { account: page.account, opening, closing: opening, lines: 0 }
         };
         for line in &page.lines {
@@ -252,13 +254,13 @@ fn for_each_entry<E>(
     }
 }
 
-fn balances<E>(reported: Option<Balances>) -> Result<Balances, StatementError<E>> {
+fn require_balances<E>(reported: Option<Balances>) -> Result<Balances, StatementError<E>> {
     reported.ok_or_else(|| {
         StatementError::Corrupt("the history chunk that holds the balance is corrupt".to_owned())
     })
 }
 
-fn balance<W: Write>(
+fn write_balance<W: Write>(
     writer: &mut XmlWriter<W>,
     (kind, date): (&str, Day),
     balances: &Balances,
@@ -266,19 +268,19 @@ fn balance<W: Write>(
 ) -> io::Result<()> {
     let (credits, debits) = (balances.credits_posted.get(), balances.debits_posted.get());
     writer.open("Bal")?;
-    writer.nested(&["Tp", "CdOrPrtry", "Cd"], kind)?;
+    writer.write_nested_text(&["Tp", "CdOrPrtry", "Cd"], kind)?;
     writer.amount("Amt", credits.abs_diff(debits), ledger)?;
     writer.text("CdtDbtInd", if credits >= debits { "CRDT" } else { "DBIT" })?;
-    writer.nested(&["Dt", "Dt"], &date.to_string())?;
+    writer.write_nested_text(&["Dt", "Dt"], &date.to_string())?;
     writer.close()
 }
 
-fn summary<W: Write>(
+fn write_transaction_summary<W: Write>(
     writer: &mut XmlWriter<W>,
     (credits, debits): (SideTotals, SideTotals),
     ledger: u32,
 ) -> io::Result<()> {
-    let money = |sum| crate::values::money(sum, ledger);
+    let money = |sum| crate::values::format_money(sum, ledger);
     writer.open("TxsSummry")?;
     writer.open("TtlNtries")?;
     writer.text("NbOfNtries", &(credits.count + debits.count).to_string())?;

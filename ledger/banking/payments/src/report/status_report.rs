@@ -8,16 +8,16 @@
 use super::{ReportElement, ReportError, StatusTally, for_each_with_outcome, group_status, message_id};
 use crate::file_store::StoredFile;
 use crate::iso::writer::XmlWriter;
-use crate::item::{DUE, FileHeader, Item, Operation, Sum};
+use crate::item::{AMOUNT_DUE_SENTINEL, ControlSum, FileHeader, Item, ItemOperation};
 use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use crate::reason::{FileError, Reason};
-use crate::rules::Rules;
-use crate::values::{currency_code, format_id, money};
+use crate::rules::PaymentFileRules;
+use crate::values::{currency_code, format_id, format_money};
 use fen_book::payment_files::{BatchEntry, BatchState};
 use std::io::Write;
 
 /// Returns the report version that was published together with a file's format, unless the rules set one.
-fn message_name(format: &str, rules: &Rules) -> &'static str {
+fn message_name(format: &str, rules: &PaymentFileRules) -> &'static str {
     match (rules.report.version, format) {
         (Some(3), _) | (None, "pain.001.001.03" | "pain.008.001.02") => "pain.002.001.03",
         (Some(10), _) | (None, "pain.001.001.09" | "pain.008.001.08") => "pain.002.001.10",
@@ -36,12 +36,16 @@ const ADDITIONAL_INFO_CHARACTERS_MAX: usize = 105;
 pub fn write_rejection(
     out: impl Write,
     (head, format): (&FileHeader, &str),
-    rules: &Rules,
+    rules: &PaymentFileRules,
     error: &FileError,
     created: &str,
 ) -> std::io::Result<()> {
-    let mut writer =
-        begin(out, message_name(format, rules), &format!("{} {error}", head.message_id), created)?;
+    let mut writer = start_status_report(
+        out,
+        message_name(format, rules),
+        &format!("{} {error}", head.message_id),
+        created,
+    )?;
     writer.open("OrgnlGrpInfAndSts")?;
     writer.text("OrgnlMsgId", if head.message_id.is_empty() { "NOTPROVIDED" } else { &head.message_id })?;
     writer.text("OrgnlMsgNmId", format)?;
@@ -53,7 +57,7 @@ pub fn write_rejection(
         writer.text("OrgnlCtrlSum", &sum.to_string())?;
     }
     writer.text("GrpSts", if error.reason == Reason::Duplicate { "PDNG" } else { "RJCT" })?;
-    reason(&mut writer, error.reason.code(), &error.to_string())?;
+    write_status_reason(&mut writer, error.reason.code(), &error.to_string())?;
     writer.end()?;
     Ok(())
 }
@@ -79,7 +83,8 @@ pub fn write(
         }
     }
     let subject = format!("{:032x} {}", entry.file.key, entry.changed_at);
-    let mut writer = begin(out, message_name(&entry.file.format, &stored_file.rules), &subject, created)?;
+    let mut writer =
+        start_status_report(out, message_name(&entry.file.format, &stored_file.rules), &subject, created)?;
     writer.open("OrgnlGrpInfAndSts")?;
     writer.text("OrgnlMsgId", &entry.file.message_id)?;
     writer.text("OrgnlMsgNmId", &entry.file.format)?;
@@ -87,7 +92,7 @@ pub fn write(
     writer.text("OrgnlNbOfTxs", &entry.file.items.to_string())?;
     writer.text("OrgnlCtrlSum", &total(&file_tally).to_string())?;
     writer.text("GrpSts", group_status(&file_tally, is_accepted))?;
-    per_status(&mut writer, &file_tally, is_accepted)?;
+    write_totals_per_status(&mut writer, &file_tally, is_accepted)?;
     writer.close()?;
     let mut groups = groups.into_iter();
     let mut is_open = false;
@@ -104,14 +109,14 @@ pub fn write(
                     .text("OrgnlNbOfTxs", &tally.iter().map(|(count, _)| count).sum::<u64>().to_string())?;
                 writer.text("OrgnlCtrlSum", &total(&tally).to_string())?;
                 writer.text("PmtInfSts", group_status(&tally, is_accepted))?;
-                per_status(&mut writer, &tally, is_accepted)?;
+                write_totals_per_status(&mut writer, &tally, is_accepted)?;
             }
             ReportElement::Item(position, item, outcome) => {
                 // An item collected in parts is posted under separate ids.
-                let is_single_posting = item.operation != Operation::Repay
+                let is_single_posting = item.operation != ItemOperation::Repay
                     || !stored_file.rules.collect.allows_partial_or_retry();
-                let id = is_single_posting.then(|| stored_file.ids.item(&item, position));
-                self::item(&mut writer, &item, &outcome, (id, is_accepted))?;
+                let id = is_single_posting.then(|| stored_file.ids.item_id(&item, position));
+                self::write_item_status(&mut writer, &item, &outcome, (id, is_accepted))?;
             }
         }
         Ok(())
@@ -133,7 +138,7 @@ fn tallies(
                 let status = outcome.status.iso_status();
                 let index = IsoStatus::ALL.iter().position(|known| *known == status).unwrap_or(0);
                 let sum = match item.amount {
-                    DUE => Sum::of(outcome.moved, item.ledger).unwrap_or_default(),
+                    AMOUNT_DUE_SENTINEL => ControlSum::of(outcome.moved, item.ledger).unwrap_or_default(),
                     _ => item.control_sum(),
                 };
                 if let Some((count, total)) = groups.last_mut().and_then(|tally| tally.get_mut(index)) {
@@ -143,7 +148,7 @@ fn tallies(
         }
         Ok(())
     })?;
-    let head = match stored_file.source()?.next_element()? {
+    let head = match stored_file.open_items()?.next_element()? {
         Some(crate::item::FileElement::Header(head)) => *head,
         Some(_) | None => FileHeader::default(),
     };
@@ -151,12 +156,17 @@ fn tallies(
 }
 
 /// Returns the sum of all items in a tally.
-fn total(tally: &StatusTally) -> Sum {
-    Sum(tally.iter().fold(0, |sum, (_, part)| sum.saturating_add(*part)))
+fn total(tally: &StatusTally) -> ControlSum {
+    ControlSum(tally.iter().fold(0, |sum, (_, part)| sum.saturating_add(*part)))
 }
 
-fn begin<W: Write>(out: W, name: &str, subject: &str, created: &str) -> std::io::Result<XmlWriter<W>> {
-    let mut writer = XmlWriter::message(out, name, "CstmrPmtStsRpt")?;
+fn start_status_report<W: Write>(
+    out: W,
+    name: &str,
+    subject: &str,
+    created: &str,
+) -> std::io::Result<XmlWriter<W>> {
+    let mut writer = XmlWriter::start_message(out, name, "CstmrPmtStsRpt")?;
     writer.open("GrpHdr")?;
     writer.text("MsgId", &message_id(subject, created))?;
     writer.text("CreDtTm", created)?;
@@ -169,7 +179,7 @@ fn code(status: IsoStatus, is_accepted: bool) -> &'static str {
     if status == IsoStatus::Pending && is_accepted { "ACSP" } else { status.code() }
 }
 
-fn per_status<W: Write>(
+fn write_totals_per_status<W: Write>(
     writer: &mut XmlWriter<W>,
     tally: &StatusTally,
     is_accepted: bool,
@@ -178,13 +188,13 @@ fn per_status<W: Write>(
         writer.open("NbOfTxsPerSts")?;
         writer.text("DtldNbOfTxs", &count.to_string())?;
         writer.text("DtldSts", code(status, is_accepted))?;
-        writer.text("DtldCtrlSum", &Sum(*sum).to_string())?;
+        writer.text("DtldCtrlSum", &ControlSum(*sum).to_string())?;
         writer.close()?;
     }
     Ok(())
 }
 
-fn item<W: Write>(
+fn write_item_status<W: Write>(
     writer: &mut XmlWriter<W>,
     item: &Item,
     outcome: &Outcome,
@@ -201,13 +211,13 @@ fn item<W: Write>(
             None if is_partial(outcome) => partial_collection_info(item, outcome),
             None => outcome.status.name().to_owned(),
         };
-        reason(writer, status_reason.code(), &info)?;
+        write_status_reason(writer, status_reason.code(), &info)?;
     }
     let is_booked = status == IsoStatus::Settled && outcome.status != ItemStatus::NothingDue;
     if let Some(id) = id.filter(|_| is_booked) {
         writer.text("AcctSvcrRef", &format_id(id))?;
     }
-    amounts(writer, item, outcome)?;
+    write_amounts(writer, item, outcome)?;
     writer.close()
 }
 
@@ -217,21 +227,21 @@ fn is_partial(outcome: &Outcome) -> bool {
 }
 
 fn partial_collection_info(item: &Item, outcome: &Outcome) -> String {
-    let collected = money(outcome.moved, item.ledger);
+    let collected = format_money(outcome.moved, item.ledger);
     let rest =
         if outcome.status == ItemStatus::Short { "the rest will be retried" } else { "insufficient funds" };
     let currency = currency_code(item.ledger);
-    if item.amount == DUE {
+    if item.amount == AMOUNT_DUE_SENTINEL {
         return format!("collected {collected} {currency} of the amount due; {rest}");
     }
-    format!("collected {collected} of {} {currency}; {rest}", money(item.amount, item.ledger))
+    format!("collected {collected} of {} {currency}; {rest}", format_money(item.amount, item.ledger))
 }
 
 /// Writes the requested amount (`InstdAmt`) and, for a partial collection, the settled amount
 /// (`IntrBkSttlmAmt`).
-fn amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) -> std::io::Result<()> {
-    let requested = if item.amount == DUE { outcome.moved } else { item.amount };
-    if requested == 0 && item.declared_amount == Sum::default() && item.amount != DUE {
+fn write_amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) -> std::io::Result<()> {
+    let requested = if item.amount == AMOUNT_DUE_SENTINEL { outcome.moved } else { item.amount };
+    if requested == 0 && item.declared_amount == ControlSum::default() && item.amount != AMOUNT_DUE_SENTINEL {
         return Ok(());
     }
     writer.open("OrgnlTxRef")?;
@@ -239,7 +249,7 @@ fn amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) 
         writer.amount("IntrBkSttlmAmt", outcome.moved, item.ledger)?;
     }
     writer.open("Amt")?;
-    if requested == 0 && item.amount != DUE {
+    if requested == 0 && item.amount != AMOUNT_DUE_SENTINEL {
         // Echo the amount as written, even if it is invalid.
         writer.raw_amount("InstdAmt", item.declared_amount, item.ledger)?;
     } else {
@@ -249,9 +259,9 @@ fn amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) 
     writer.close()
 }
 
-fn reason<W: Write>(writer: &mut XmlWriter<W>, code: &str, info: &str) -> std::io::Result<()> {
+fn write_status_reason<W: Write>(writer: &mut XmlWriter<W>, code: &str, info: &str) -> std::io::Result<()> {
     writer.open("StsRsnInf")?;
-    writer.nested(&["Rsn", "Cd"], code)?;
+    writer.write_nested_text(&["Rsn", "Cd"], code)?;
     let info: String = info.chars().take(ADDITIONAL_INFO_CHARACTERS_MAX).collect();
     writer.optional_text("AddtlInf", &info)?;
     writer.close()

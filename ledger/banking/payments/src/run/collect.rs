@@ -6,7 +6,7 @@
 
 use super::{RunContext, RunError, SentItem};
 use crate::ids::FileIds;
-use crate::item::DUE;
+use crate::item::AMOUNT_DUE_SENTINEL;
 use crate::ledger::{ItemCommands, PaymentLedger};
 use crate::outcome::{IsoStatus, ItemStatus, Outcome};
 use fen_book::Timestamp;
@@ -15,15 +15,15 @@ use fen_terms::Day;
 
 /// The maximum number of attempts to collect the available funds when the account is being debited
 /// concurrently.
-const ATTEMPTS_MAX: u32 = 3;
+const COLLECTION_ATTEMPTS_MAX: u32 = 3;
 
 fn attempt_id(item: u128, on: Day, attempt: u32) -> u128 {
-    FileIds::derived(item, &format!("{on} {attempt}"))
+    FileIds::derive_id(item, &format!("{on} {attempt}"))
 }
 
 /// Returns whether a loan event is a collection attempt for an item on a given date.
 pub(crate) fn is_attempt(event: u128, item: u128, on: Day) -> bool {
-    (0..ATTEMPTS_MAX).any(|attempt| attempt_id(item, on, attempt) == event)
+    (0..COLLECTION_ATTEMPTS_MAX).any(|attempt| attempt_id(item, on, attempt) == event)
 }
 
 /// Returns whether a status means insufficient funds. An id that has already failed had insufficient funds on
@@ -40,8 +40,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     pub(crate) fn collect(&mut self, sent_item: &SentItem) -> Result<Outcome, RunError> {
         let rule = self.job.rules.collect;
         let (item, today) = (&sent_item.item, self.planner.today);
-        let (ids, last) = self.attempts(sent_item);
-        if item.amount == DUE {
+        let (ids, last) = self.collection_attempt_ids(sent_item);
+        if item.amount == AMOUNT_DUE_SENTINEL {
             return self.collect_full_amount_due(sent_item, &ids, last);
         }
         let is_finished = self.has_ended();
@@ -55,13 +55,13 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             if on < today || collected_amounts.is_some() || moved >= item.amount || is_finished {
                 continue;
             }
-            match self.attempt(sent_item, id, item.amount - moved, allows_partial)? {
-                Attempt::NoFunds => break,
-                Attempt::Retry => {}
-                Attempt::Collected(amount, collected_at) => {
+            match self.attempt_collection(sent_item, id, item.amount - moved, allows_partial)? {
+                CollectionAttemptResult::NoFunds => break,
+                CollectionAttemptResult::Retry => {}
+                CollectionAttemptResult::Collected(amount, collected_at) => {
                     (moved, timestamp) = (moved + amount, collected_at);
                 }
-                Attempt::Rejected(status) => {
+                CollectionAttemptResult::Rejected(status) => {
                     let status = if moved > 0 { ItemStatus::Partly } else { status };
                     return Ok(Outcome { status, timestamp, moved });
                 }
@@ -97,7 +97,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             if moved == 0 && self.books.available(item.debit, item.loan_id)? == Some(0) {
                 break;
             }
-            let operation = self.planner.loan_command(item, *id, DUE);
+            let operation = self.planner.loan_command(item, *id, AMOUNT_DUE_SENTINEL);
             let outcomes = self.books.send(Vec::new(), ItemCommands::Orders(vec![operation]))?()?;
             let outcome = outcomes.first().expect("a reply has one result per event");
             let status = outcome.status;
@@ -121,7 +121,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     }
 
     /// Returns the ids of all collection attempts for an item, each with its date, and the last retry date.
-    fn attempts(&self, sent_item: &SentItem) -> (Vec<(Day, u128)>, Day) {
+    fn collection_attempt_ids(&self, sent_item: &SentItem) -> (Vec<(Day, u128)>, Day) {
         let today = self.planner.today;
         let first_day = self.first_attempt_day(sent_item.item.on).min(today);
         let retries = 0..self.job.rules.collect.retry_days;
@@ -133,7 +133,9 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         let mut day = Some(first_day);
         while let Some(on) = day {
             if on <= last || on == today {
-                ids.extend((0..ATTEMPTS_MAX).map(|attempt| (on, attempt_id(sent_item.id, on, attempt))));
+                ids.extend(
+                    (0..COLLECTION_ATTEMPTS_MAX).map(|attempt| (on, attempt_id(sent_item.id, on, attempt))),
+                );
             }
             day = if on < last { on.plus_days(1) } else { Some(today) };
             day = day.filter(|next| *next > on && *next <= end);
@@ -170,35 +172,35 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     }
 
     /// Attempts to collect the shortfall, or the available funds.
-    fn attempt(
+    fn attempt_collection(
         &mut self,
         sent_item: &SentItem,
         id: u128,
         shortfall: u128,
         allows_partial: bool,
-    ) -> Result<Attempt, RunError> {
+    ) -> Result<CollectionAttemptResult, RunError> {
         let available =
             self.books.available(sent_item.item.debit, sent_item.item.loan_id)?.unwrap_or(shortfall);
         let amount = if available >= shortfall || allows_partial { shortfall.min(available) } else { 0 };
         if amount == 0 {
-            return Ok(Attempt::NoFunds);
+            return Ok(CollectionAttemptResult::NoFunds);
         }
         let operation = self.planner.loan_command(&sent_item.item, id, amount);
         let outcomes = self.books.send(Vec::new(), ItemCommands::Orders(vec![operation]))?()?;
         let outcome = outcomes.first().expect("a reply has one result per event");
         let status = outcome.status;
         Ok(if status.iso_status() == IsoStatus::Settled {
-            Attempt::Collected(amount, outcome.timestamp)
+            CollectionAttemptResult::Collected(amount, outcome.timestamp)
         } else if is_insufficient_funds(status) {
-            Attempt::Retry
+            CollectionAttemptResult::Retry
         } else {
-            Attempt::Rejected(status)
+            CollectionAttemptResult::Rejected(status)
         })
     }
 }
 
 /// The result of a collection attempt.
-enum Attempt {
+enum CollectionAttemptResult {
     /// No funds can be collected.
     NoFunds,
     /// A concurrent debit used the funds first.

@@ -7,10 +7,10 @@
 //! **Invariants.** An instruction keeps the text that it was created with. **Limits.** An instruction is
 //! located by trying each directory, starting with the one that matched last.
 
-use super::{FILE_NAMES, RecordWriter, index, upper_half};
+use super::{FILE_NAMES, RecordWriter, build_text_index, upper_half};
 use crate::encrypted::{self, PaymentFilePart};
 use crate::ids::FileIds;
-use crate::item::{FileElement, Format};
+use crate::item::{FileElement, PaymentFileFormat};
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
@@ -67,7 +67,7 @@ impl InstructionTextWriter {
     }
 
     /// Appends a block, or an item whose text is to be stored.
-    pub(crate) fn append(&mut self, append: &FileElement, format: Format) -> io::Result<()> {
+    pub(crate) fn append(&mut self, append: &FileElement, format: PaymentFileFormat) -> io::Result<()> {
         self.items += u64::from(matches!(append, FileElement::Item(_)));
         self.writer.append(append, format)
     }
@@ -88,7 +88,7 @@ impl InstructionTextWriter {
         let hash_prefix =
             content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
         let key = u128::from(key_prefix()) << 64 | hash_prefix;
-        index(draft, FileIds::from_key(key))?;
+        build_text_index(draft, FileIds::from_key(key))?;
         let directory = self.root.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])));
         if directory.exists() {
             fs::remove_dir_all(&directory)?;

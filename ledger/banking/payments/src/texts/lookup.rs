@@ -2,8 +2,8 @@
 
 use super::instructions::is_instruction_key;
 use super::nodes::open_on_nodes;
-use super::store::Store;
-use super::{HAS_LOANS, RemittanceInfo, TextNodes, upper_half};
+use super::store::FileTextStore;
+use super::{HAS_LOANS_MARKER_FILE, RemittanceInfo, TextNodes, upper_half};
 use crate::ids::FileIds;
 use crate::item::Item;
 use fen_ledger::{StatementLine, loan_posting};
@@ -13,10 +13,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The maximum number of postings of one loan event. They have consecutive timestamps.
-const POSTINGS_MAX: u64 = 32;
+const LOAN_EVENT_POSTINGS_MAX: u64 = 32;
 
 /// The maximum number of open stores. The most recently used stay open.
-const OPEN_MAX: usize = 64;
+const OPEN_STORES_MAX: usize = 64;
 
 /// A lookup of remittance texts across all payment files. See the module documentation.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub struct RemittanceStore {
     /// The files whose texts are on the nodes. Loaded on the first lookup of a file that is not local.
     on_nodes: Option<HashSet<u128>>,
     /// The open stores, most recently used first. Statements tend to list a file's payments consecutively.
-    open: Vec<(u128, Option<Store>)>,
+    open: Vec<(u128, Option<FileTextStore>)>,
     /// The files with loans, with the last match first. Loaded on the first loan lookup.
     with_loans: Option<Vec<u128>>,
     /// The files of standing instruction texts, with the last match first. Loaded on first use.
@@ -63,7 +63,7 @@ impl RemittanceStore {
             return self.for_loan_posting(line);
         }
         let (key, id) = (transfer.user_data_128, transfer.id.get());
-        (key != 0 && self.has(key)).then(|| self.with_text_store(key, |store| store.find(id)))?
+        (key != 0 && self.file_has_texts(key)).then(|| self.with_text_store(key, |store| store.find(id)))?
     }
 
     /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the
@@ -74,7 +74,7 @@ impl RemittanceStore {
         if upper_half(id) == u64::MAX {
             let (event_loan, first_timestamp, info) = self.last_event.as_ref()?;
             let is_same = *event_loan == loan
-                && (*first_timestamp..*first_timestamp + POSTINGS_MAX).contains(&timestamp);
+                && (*first_timestamp..*first_timestamp + LOAN_EVENT_POSTINGS_MAX).contains(&timestamp);
             return info.clone().filter(|_| is_same);
         }
         let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
@@ -101,7 +101,7 @@ impl RemittanceStore {
         let mut instruction_files =
             self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
         let found = instruction_files.iter().enumerate().find_map(|(index, key)| {
-            let payment_id = FileIds::from_key(*key).item(&instruction, 0);
+            let payment_id = FileIds::from_key(*key).item_id(&instruction, 0);
             Some((index, self.with_text_store(*key, |store| store.find(payment_id))?))
         });
         if let Some((index, _)) = found {
@@ -118,7 +118,8 @@ impl RemittanceStore {
     }
 
     fn files_with_loans(&self) -> Vec<u128> {
-        let local = self.directories.iter().filter(|(_, directory)| directory.join(HAS_LOANS).exists());
+        let local =
+            self.directories.iter().filter(|(_, directory)| directory.join(HAS_LOANS_MARKER_FILE).exists());
         let mut keys: HashSet<u128> = local.map(|(key, _)| *key).collect();
         // If the nodes are unreachable, the statement has fewer texts but is otherwise correct.
         keys.extend(self.nodes.iter().flat_map(|nodes| nodes.keys(true).unwrap_or_default()));
@@ -127,7 +128,7 @@ impl RemittanceStore {
 
     /// Returns whether a file has texts, so that other values in the same field are skipped without a
     /// request.
-    pub(super) fn has(&mut self, key: u128) -> bool {
+    pub(super) fn file_has_texts(&mut self, key: u128) -> bool {
         if self.directories.contains_key(&key) {
             return true;
         }
@@ -139,7 +140,7 @@ impl RemittanceStore {
     pub(super) fn with_text_store<T>(
         &mut self,
         key: u128,
-        find: impl FnOnce(&mut Store) -> std::io::Result<Option<T>>,
+        find: impl FnOnce(&mut FileTextStore) -> std::io::Result<Option<T>>,
     ) -> Option<T> {
         let index = self.open.iter().position(|(open_key, _)| *open_key == key);
         let (_, mut store) = match index {
@@ -148,13 +149,14 @@ impl RemittanceStore {
         };
         let found = store.as_mut().and_then(|store| find(store).ok().flatten());
         self.open.insert(0, (key, store));
-        self.open.truncate(OPEN_MAX);
+        self.open.truncate(OPEN_STORES_MAX);
         found
     }
 
-    fn open_store(&self, key: u128) -> Option<Store> {
+    fn open_store(&self, key: u128) -> Option<FileTextStore> {
         let file_ids = FileIds::from_key(key);
-        let local = self.directories.get(&key).and_then(|directory| Store::open(directory, file_ids).ok());
+        let local =
+            self.directories.get(&key).and_then(|directory| FileTextStore::open(directory, file_ids).ok());
         local.or_else(|| open_on_nodes(self.nodes.as_ref()?, file_ids))
     }
 }

@@ -6,9 +6,9 @@ use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
 
-/// The size of one read. `PAGES_MAX` such pages are cached.
+/// The size of one read. `CACHED_PAGES_MAX` such pages are cached.
 const PAGE_BYTES: usize = 64 << 10;
-const PAGES_MAX: usize = 32;
+const CACHED_PAGES_MAX: usize = 32;
 
 /// A byte range of a file's data on the nodes.
 #[derive(Debug)]
@@ -36,7 +36,7 @@ impl NodeTextPart {
         let size = rest.len().min(buffer.len());
         buffer[..size].copy_from_slice(&rest[..size]);
         let mut pages = self.pages.borrow_mut();
-        if pages.len() >= PAGES_MAX {
+        if pages.len() >= CACHED_PAGES_MAX {
             pages.clear();
         }
         pages.insert(number, page);

@@ -4,8 +4,8 @@
 //! followed by the length of the first. They are read in pages.
 
 use super::node_part::NodeTextPart;
-use super::store::{ByteSource, Store};
-use super::{FILE_NAMES, HAS_LOANS};
+use super::store::{ByteSource, FileTextStore};
+use super::{FILE_NAMES, HAS_LOANS_MARKER_FILE};
 use crate::encrypted;
 use crate::ids::FileIds;
 use crate::ledger::LedgerError;
@@ -46,7 +46,7 @@ pub(crate) fn replicate(
             return Err(io::Error::other("the file's texts were truncated during upload"));
         }
         let next = offset + content.len() as u64;
-        let has_loans = directory.join(HAS_LOANS).exists();
+        let has_loans = directory.join(HAS_LOANS_MARKER_FILE).exists();
         match nodes.store(TextsChunk { key, has_loans, offset, content, size }) {
             Ok(failed_nodes) => missing = failed_nodes,
             Err(error) => return Ok(Err(error.into())),
@@ -69,7 +69,7 @@ pub(crate) fn erase_on_nodes(
     let exists = nodes.read(file_ids.key(), 0, 0)?.1 > 0;
     let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, exists)) };
     let read_error = |error: io::Error| LedgerError::Other(error.to_string());
-    let spans = open_on_nodes(nodes, file_ids).map(|store| store.spans(payment)).transpose();
+    let spans = open_on_nodes(nodes, file_ids).map(|store| store.text_byte_ranges(payment)).transpose();
     let (spans, mut missing) = (spans.map_err(read_error)?.unwrap_or_default(), Vec::new());
     for span in &spans {
         missing.extend(nodes.erase(file_ids.key(), Some(*span))?);
@@ -80,12 +80,12 @@ pub(crate) fn erase_on_nodes(
 }
 
 /// Opens a file's store from the copy on the nodes.
-pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Option<Store> {
+pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Option<FileTextStore> {
     let key = file_ids.key();
     let (_, size) = nodes.read(key, 0, 0).ok()?;
     let (tail, _) = nodes.read(key, size.checked_sub(8)?, 8).ok()?;
     let length = u64::from_le_bytes(tail.try_into().ok()?);
     let part = |from, to| NodeTextPart { nodes: Arc::clone(nodes), key, from, to, pages: RefCell::default() };
     let parts = [part(0, length), part(length, size - 8)];
-    if length > size - 8 { None } else { Store::new(parts.map(ByteSource::Nodes), file_ids).ok() }
+    if length > size - 8 { None } else { FileTextStore::new(parts.map(ByteSource::Nodes), file_ids).ok() }
 }

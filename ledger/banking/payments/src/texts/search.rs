@@ -5,8 +5,8 @@
 //! takes a few hundredths of a second.
 
 use super::lookup::RemittanceStore;
-use super::store::{OffsetReader, Store};
-use super::{BLOCK, RemittanceInfo, TextRecord, decode_record, length, try_read_exact};
+use super::store::{FileTextStore, OffsetReader};
+use super::{RemittanceInfo, TAG_BLOCK, TextRecord, decode_record, decode_record_length, try_read_exact};
 use regex::bytes::{Regex, RegexBuilder};
 use std::io::{self, BufReader, Read as _};
 
@@ -14,7 +14,7 @@ use std::io::{self, BufReader, Read as _};
 const SCAN_BYTES_MAX: u64 = 32 << 20;
 const RESULTS_MAX: usize = 50;
 /// The maximum number of search terms. Further terms are ignored.
-const TERMS_MAX: usize = 8;
+const SEARCH_TERMS_MAX: usize = 8;
 
 /// Search terms that must all occur in a payment's texts, in any order, ignoring case.
 #[derive(Clone, Debug)]
@@ -24,7 +24,7 @@ impl SearchTerms {
     /// Parses search terms. Returns `None` if there are none.
     pub fn parse(text: &str) -> Option<Self> {
         let term = |term: &str| RegexBuilder::new(&regex::escape(term)).case_insensitive(true).build().ok();
-        let terms: Vec<Regex> = text.split_whitespace().take(TERMS_MAX).filter_map(term).collect();
+        let terms: Vec<Regex> = text.split_whitespace().take(SEARCH_TERMS_MAX).filter_map(term).collect();
         (!terms.is_empty()).then_some(Self(terms))
     }
 
@@ -73,7 +73,7 @@ impl RemittanceStore {
                 results.next = Some(SearchCursor { key: *key, offset });
                 break;
             }
-            if !self.has(*key) {
+            if !self.file_has_texts(*key) {
                 continue;
             }
             // Skip a file whose texts cannot be read, as statements do.
@@ -89,7 +89,7 @@ impl RemittanceStore {
     }
 }
 
-impl Store {
+impl FileTextStore {
     /// Scans records from an offset. Returns the offset at which it stopped, or `None` at the end.
     fn scan(
         &mut self,
@@ -109,10 +109,10 @@ impl Store {
             if *budget_bytes == 0 || results.len() + items.len() >= RESULTS_MAX {
                 break Some(offset);
             }
-            bytes.resize(length(header)?, 0);
+            bytes.resize(decode_record_length(header)?, 0);
             records.read_exact(&mut bytes)?;
             let matched = terms.match_mask(&bytes);
-            if bytes.first() == Some(&BLOCK) {
+            if bytes.first() == Some(&TAG_BLOCK) {
                 block_matches = matched;
             } else if matched | block_matches == terms.full_mask()
                 && let Some(TextRecord::Item(item)) = decode_record(&bytes)

@@ -3,7 +3,7 @@
 use super::node_part::NodeTextPart;
 use super::{
     ENTRY_BYTES, FILE_NAMES, ItemRecord, RUN_ENTRIES, RemittanceInfo, TextRecord, decode_record,
-    first_record_offset, length, loan_index_key, try_read_exact, upper_half,
+    decode_record_length, first_record_offset, loan_index_key, try_read_exact, upper_half,
 };
 use crate::encrypted;
 use crate::ids::FileIds;
@@ -50,7 +50,7 @@ impl Read for OffsetReader<'_> {
 
 /// One file's text store, opened for lookups.
 #[derive(Debug)]
-pub(crate) struct Store {
+pub(crate) struct FileTextStore {
     pub(super) texts: ByteSource,
     index: ByteSource,
     pub(super) file_ids: FileIds,
@@ -62,7 +62,7 @@ pub(crate) struct Store {
     block: Option<(u64, RemittanceInfo)>,
 }
 
-impl Store {
+impl FileTextStore {
     /// Opens the store of a local file.
     pub(crate) fn open(directory: &Path, file_ids: FileIds) -> io::Result<Self> {
         let [texts, index] = FILE_NAMES.map(|name| encrypted::open(&directory.join(name)));
@@ -162,7 +162,7 @@ impl Store {
         if !try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
             return Ok(None);
         }
-        let Ok(length) = length(header) else { return Ok(None) };
+        let Ok(length) = decode_record_length(header) else { return Ok(None) };
         let mut bytes = vec![0; length];
         let is_complete = try_read_exact(&mut OffsetReader(&self.texts, offset + 8), &mut bytes)?;
         if !is_complete || crc32c::crc32c(&bytes).to_le_bytes() != header[4..] {
@@ -207,7 +207,7 @@ impl Store {
     /// Returns the offset and length of the texts of a payment and of those that share its id. Erasure
     /// overwrites these spans. They can still be found afterwards, so that erasure can be repeated for a node
     /// that was down.
-    pub(super) fn spans(&self, payment_id: u128) -> io::Result<Vec<(u64, u64)>> {
+    pub(super) fn text_byte_ranges(&self, payment_id: u128) -> io::Result<Vec<(u64, u64)>> {
         let mut spans = Vec::new();
         for offset in self.offsets(upper_half(payment_id))? {
             let is_match = match self.read(offset)? {
@@ -219,7 +219,7 @@ impl Store {
             };
             let mut header = [0; 8];
             if is_match && try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
-                let length = u64::try_from(length(header)?).map_err(io::Error::other)?;
+                let length = u64::try_from(decode_record_length(header)?).map_err(io::Error::other)?;
                 spans.push((offset + 8, length));
             }
         }
@@ -230,7 +230,7 @@ impl Store {
 /// Overwrites a payment's texts. Returns whether the file contains the payment, even if it was already
 /// erased.
 pub(crate) fn erase(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
-    let spans = Store::open(directory, file_ids)?.spans(payment_id)?;
+    let spans = FileTextStore::open(directory, file_ids)?.text_byte_ranges(payment_id)?;
     for (offset, size) in &spans {
         encrypted::overwrite(&directory.join(FILE_NAMES[0]), *offset, *size)?;
     }

@@ -8,11 +8,11 @@ use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _};
 use fen_payments::reason::FileError;
 use fen_payments::report::status_report;
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 
-const INSTANT: &str = "<PmtTpInf><LclInstrm><Cd>INST</Cd></LclInstrm></PmtTpInf>";
-const ORDINARY: &str = "<PmtTpInf><LclInstrm><Cd>TRF</Cd></LclInstrm></PmtTpInf>";
+const INSTANT_PAYMENT_TYPE_XML: &str = "<PmtTpInf><LclInstrm><Cd>INST</Cd></LclInstrm></PmtTpInf>";
+const ORDINARY_PAYMENT_TYPE_XML: &str = "<PmtTpInf><LclInstrm><Cd>TRF</Cd></LclInstrm></PmtTpInf>";
 const ALL_OR_NOTHING: &str = "<Authstn><Prtry>ALL-OR-NOTHING</Prtry></Authstn>";
 
 /// Friday 11 December 2026 and the three days after it.
@@ -46,7 +46,7 @@ fn paid_by_day(text: &str, hour: u16, past: &str) -> [u128; 4] {
     let (books, directory) = (ConnectedLedger(connection), tempfile::tempdir().unwrap());
     let rules_text =
         format!("[dates]\npast = '{past}'\ncut_off = '16:00'\nweekend = ['saturday', 'sunday']\n");
-    let (rules, path) = (Rules::parse(&rules_text).unwrap(), directory.path().join("file.xml"));
+    let (rules, path) = (PaymentFileRules::parse(&rules_text).unwrap(), directory.path().join("file.xml"));
     std::fs::write(&path, text).unwrap();
     let today = Day::parse(DAYS[0]).unwrap();
     let now = (today, hour * 60);
@@ -66,19 +66,19 @@ fn instant_transfers_ignore_the_weekend_and_the_cut_off() {
     let [friday, saturday, ..] = DAYS;
     for (on, hour, parts, expected) in [
         (saturday, 9, ["", "", "", ""], [0, 0, 0, 11]),
-        (saturday, 9, ["", INSTANT, "", ""], [0, 11, 11, 11]),
-        (saturday, 9, ["", INSTANT, "", ORDINARY], [0, 1, 1, 11]),
-        (friday, 9, ["", "", INSTANT, ""], [11, 11, 11, 11]),
+        (saturday, 9, ["", INSTANT_PAYMENT_TYPE_XML, "", ""], [0, 11, 11, 11]),
+        (saturday, 9, ["", INSTANT_PAYMENT_TYPE_XML, "", ORDINARY_PAYMENT_TYPE_XML], [0, 1, 1, 11]),
+        (friday, 9, ["", "", INSTANT_PAYMENT_TYPE_XML, ""], [11, 11, 11, 11]),
         (friday, 17, ["", "", "", ""], [0, 0, 0, 11]),
-        (friday, 17, ["", "", "", INSTANT], [10, 10, 10, 11]),
-        (friday, 17, [ALL_OR_NOTHING, INSTANT, "", ""], [11, 11, 11, 11]),
-        (friday, 17, [ALL_OR_NOTHING, "", INSTANT, ""], [0, 0, 0, 11]),
+        (friday, 17, ["", "", "", INSTANT_PAYMENT_TYPE_XML], [10, 10, 10, 11]),
+        (friday, 17, [ALL_OR_NOTHING, INSTANT_PAYMENT_TYPE_XML, "", ""], [11, 11, 11, 11]),
+        (friday, 17, [ALL_OR_NOTHING, "", INSTANT_PAYMENT_TYPE_XML, ""], [0, 0, 0, 11]),
     ] {
         for past in ["today", "refuse"] {
             assert_eq!(paid_by_day(&file(on, parts), hour, past), expected, "{on} {hour} {parts:?} {past}");
         }
     }
-    let yesterday = file("2026-12-10", ["", "", INSTANT, ""]);
+    let yesterday = file("2026-12-10", ["", "", INSTANT_PAYMENT_TYPE_XML, ""]);
     assert_eq!(paid_by_day(&yesterday, 17, "today"), [1, 1, 1, 11]);
     assert_eq!(paid_by_day(&yesterday, 17, "refuse"), [0; 4]);
 }
@@ -95,7 +95,8 @@ fn status_report_has_the_version_of_its_file_or_of_the_rules() {
         ("pain.001.001.03", "report.version = 12", "12"),
         ("csv", "report.version = 3", "03"),
     ] {
-        let (head, rules) = (fen_payments::item::FileHeader::default(), Rules::parse(rules).unwrap());
+        let (head, rules) =
+            (fen_payments::item::FileHeader::default(), PaymentFileRules::parse(rules).unwrap());
         let error = FileError::of(fen_payments::reason::Reason::CountWrong, "", "a count is wrong");
         let mut out = Vec::new();
         status_report::write_rejection(&mut out, (&head, format), &rules, &error, "2026-12-11T09:00:00Z")
@@ -105,5 +106,5 @@ fn status_report_has_the_version_of_its_file_or_of_the_rules() {
             "{format}"
         );
     }
-    assert!(Rules::parse("report.version = 4").is_err());
+    assert!(PaymentFileRules::parse("report.version = 4").is_err());
 }

@@ -14,13 +14,13 @@ use fen_book::{
 use fen_ledger::{Statement, StatementLine};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::{
-    BatchLimits, Collected, ItemCommands, ItemOutcomes, LedgerError, PaymentLedger, PendingOutcomes,
+    BatchLimits, ItemCommands, ItemOutcomes, LedgerError, LoanCollections, PaymentLedger, PendingOutcomes,
 };
 use fen_payments::outcome::ItemStatus;
 use fen_payments::reason::{FileError, Reason};
-use fen_payments::report::statement::{self, Kind, StatementError, StatementRequest};
+use fen_payments::report::statement::{self, StatementError, StatementMessageType, StatementRequest};
 use fen_payments::report::{lines, status_report};
-use fen_payments::rules::Rules;
+use fen_payments::rules::PaymentFileRules;
 use fen_payments::standing;
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 use std::cell::RefCell;
@@ -103,8 +103,8 @@ impl PaymentLedger for InMemoryBooks {
         Ok(ids.iter().map(|id| find_transfer(id).map(|record| record.timestamp)).collect())
     }
 
-    fn collected(&self, _loan: u128, events: &[u128]) -> Result<Collected, LedgerError> {
-        Ok(Collected { amounts: vec![None; events.len()], is_in_full_only: false })
+    fn collected(&self, _loan: u128, events: &[u128]) -> Result<LoanCollections, LedgerError> {
+        Ok(LoanCollections { amounts: vec![None; events.len()], is_in_full_only: false })
     }
 
     fn available(&self, _account: u128, _loan: u128) -> Result<Option<u128>, LedgerError> {
@@ -149,12 +149,12 @@ fn bank() -> InMemoryBooks {
     bank
 }
 
-fn golden(name: &str) -> PathBuf {
+fn golden_file_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden").join(name)
 }
 
 fn assert_golden(name: &str, written: &[u8]) {
-    let path = golden(name);
+    let path = golden_file_path(name);
     if std::env::var_os("FEN_BLESS").is_some() {
         std::fs::write(&path, written).unwrap();
     }
@@ -169,13 +169,14 @@ fn assert_golden(name: &str, written: &[u8]) {
 #[test]
 fn file_responses_match_golden_files() {
     let (bank, dir) = (bank(), tempfile::tempdir().unwrap());
-    let rules = Rules::default();
+    let rules = PaymentFileRules::default();
     let store = FileStore::new(dir.path().join("desk"));
     let today = Day::parse("2026-03-02").unwrap();
     let submission =
         Submission { by: "anna", message_id: None, today, now: (today, 0), chain_max: 100, only_new: false };
-    let inspected =
-        store.store(&bank, &golden("payments.xml"), (&rules, ""), &submission, &mut |_| {}).unwrap();
+    let inspected = store
+        .store(&bank, &golden_file_path("payments.xml"), (&rules, ""), &submission, &mut |_| {})
+        .unwrap();
     let entry = bank.registry(&BatchOrder::Enter(Box::new(inspected.file))).unwrap().entry.unwrap();
     let stored = store.find(&entry).unwrap();
     stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
@@ -188,18 +189,26 @@ fn file_responses_match_golden_files() {
         ("payments.outcomes.ndjson", lines::LineFormat::Ndjson),
     ] {
         let mut out = Vec::new();
-        lines::write(&mut out, &stored, false, format).unwrap();
+        lines::write_item_outcomes(&mut out, &stored, false, format).unwrap();
         assert_golden(name, &out);
     }
 }
 
 #[test]
 fn rejection_report_matches_golden_file() {
-    let text = std::fs::read_to_string(golden("payments.xml")).unwrap();
-    let (header, format) = fen_payments::open::header(text.as_bytes(), &Rules::default());
+    let text = std::fs::read_to_string(golden_file_path("payments.xml")).unwrap();
+    let (header, format) =
+        fen_payments::open::read_header_best_effort(text.as_bytes(), &PaymentFileRules::default());
     let error = FileError::of(Reason::ControlSumWrong, "group header", "CtrlSum says 1, the items come to 2");
     let mut out = Vec::new();
-    status_report::write_rejection(&mut out, (&header, format), &Rules::default(), &error, CREATED).unwrap();
+    status_report::write_rejection(
+        &mut out,
+        (&header, format),
+        &PaymentFileRules::default(),
+        &error,
+        CREATED,
+    )
+    .unwrap();
     assert_golden("refused.pain.002.xml", &out);
 }
 
@@ -234,9 +243,10 @@ fn statements_and_notifications_match_golden_files() {
     };
     let second = Statement { lines: vec![line(8, (77, 13), (100_000, 102_575, 102_500))], ..first.clone() };
     let days = (Day::parse("2026-03-02").unwrap(), Day::parse("2026-03-02").unwrap());
-    for (kind, name) in
-        [(Kind::Statement, "statement.camt.053.xml"), (Kind::Notification, "notification.camt.054.xml")]
-    {
+    for (kind, name) in [
+        (StatementMessageType::Statement, "statement.camt.053.xml"),
+        (StatementMessageType::Notification, "notification.camt.054.xml"),
+    ] {
         let mut out = Vec::new();
         let mut pages = |after: Option<&str>| {
             Ok::<_, Infallible>(Some(match after {
@@ -248,14 +258,14 @@ fn statements_and_notifications_match_golden_files() {
         assert_golden(name, &out);
     }
     let mut missing_account = |_: Option<&str>| Ok::<_, Infallible>(None);
-    let request = StatementRequest { kind: Kind::Statement, days, created: CREATED };
+    let request = StatementRequest { kind: StatementMessageType::Statement, days, created: CREATED };
     let error = statement::write(&mut Vec::new(), &request, &mut missing_account).unwrap_err();
     assert!(matches!(error, StatementError::NotFound));
 }
 
 #[test]
 fn started_day_is_registered_by_the_next_process() {
-    let (bank, dir, rules) = (bank(), tempfile::tempdir().unwrap(), Rules::default());
+    let (bank, dir, rules) = (bank(), tempfile::tempdir().unwrap(), PaymentFileRules::default());
     let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
     let instruction = Instruction {
         name: "RENT".to_owned(),
@@ -277,7 +287,8 @@ fn started_day_is_registered_by_the_next_process() {
     // The second store is on another machine and recreates the last day's file.
     let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));
     for (store, expected_files) in stores.iter().zip([2, 1]) {
-        let next = standing::enter_days(&bank, store, &mut store.payer_texts(), (&rules, ""), today).unwrap();
+        let next = standing::register_due_files(&bank, store, &mut store.payer_texts(), (&rules, ""), today)
+            .unwrap();
         assert_eq!(next, Day::parse("2026-03-03"));
         let entries = bank.batches(None).unwrap();
         assert_eq!(entries.len(), 2);

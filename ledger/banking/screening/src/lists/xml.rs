@@ -1,7 +1,7 @@
 //! Reads the XML lists of the UN and of OFAC.
 
 use super::{ListEntry, ListError, ListFormat};
-use fen_payments::iso::xml::{Token, Xml};
+use fen_payments::iso::xml::{Token, XmlReader};
 
 /// The parts of a name or an alias that have been read so far.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl ListReader {
 }
 
 pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListError> {
-    let (mut xml, mut reader) = (Xml::new(file), ListReader::default());
+    let (mut xml, mut reader) = (XmlReader::new(file), ListReader::default());
     let (mut open, mut format) = (Vec::<String>::new(), None);
     loop {
         match xml

@@ -5,14 +5,14 @@ use fen_credit::{
     ConsentedRecord, FeatureErrorKind as WrongFeature, FeatureInput, FeatureReader, Features, InvalidFeature,
     Policy,
 };
-use fen_json::{FieldError, Json, Path, boolean, list, money, parse, text, unknown_field};
+use fen_json::{FieldError, FieldPath, Json, boolean, list, parse, parse_minor_units, text, unknown_field};
 use fen_terms::Money;
 use serde::Serialize;
 use std::borrow::Cow;
 use uuid::Uuid;
 
 /// A credit application parsed from an input line.
-pub struct Case {
+pub struct CreditApplication {
     /// The lender's id for the application.
     pub id: Option<String>,
     /// The lender's own identifier for the customer.
@@ -29,7 +29,7 @@ pub struct Case {
     pub shared: Vec<ConsentedRecord>,
 }
 
-impl Case {
+impl CreditApplication {
     /// Derives a deterministic id for an object created for an application, so that retries use the same id.
     pub fn derive_id(id: &str, kind: &str) -> u128 {
         // Stored ids are hashes of this text. If it changed, a retry could disburse twice.
@@ -119,7 +119,7 @@ const FIELDS: [&str; 7] =
 
 /// The fields of an application other than its features.
 #[derive(Default)]
-struct CaseEnvelope<'j> {
+struct ApplicationEnvelope<'j> {
     id: Option<String>,
     customer: Option<String>,
     account: Option<u128>,
@@ -129,14 +129,14 @@ struct CaseEnvelope<'j> {
 }
 
 /// Parses an application from a line, or returns all of its errors.
-pub fn read(
+pub fn parse_application(
     line: &[u8],
     number: u64,
     reader: &mut FeatureReader,
     context: &ParseContext,
-) -> Result<Case, LineErrors> {
+) -> Result<CreditApplication, LineErrors> {
     let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
-    let root = Path::Root;
+    let root = FieldPath::Root;
     let text = std::str::from_utf8(line)
         .map_err(|error| line_error(root.error(format!("not UTF-8 after byte {}", error.valid_up_to()))))?;
     let json = parse(text).map_err(|error| line_error(root.error(error.to_string())))?;
@@ -152,11 +152,11 @@ pub fn from_fields(
     number: u64,
     reader: &mut FeatureReader,
     context: &ParseContext,
-) -> Result<Case, LineErrors> {
+) -> Result<CreditApplication, LineErrors> {
     let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
     let (envelope, features) = match fields.iter().find(|(name, _)| name == "features") {
         Some((_, Json::Object(nested))) => (parse_envelope(fields).map_err(line_error)?, nested.as_slice()),
-        Some(_) | None => (CaseEnvelope::default(), fields),
+        Some(_) | None => (ApplicationEnvelope::default(), fields),
     };
     let shared = apply_shared_records(&envelope, reader, context).map_err(|error| {
         // Discard this line's partial input so that it does not leak into the next line.
@@ -175,14 +175,14 @@ pub fn from_fields(
         }
     }
     let features = reader.finish().map_err(|errors| LineErrors::of(number, &errors))?;
-    let CaseEnvelope { id, customer, account, amount, first_time_borrower, records: _ } = envelope;
-    Ok(Case { id, customer, amount, account, first_time_borrower, features, shared })
+    let ApplicationEnvelope { id, customer, account, amount, first_time_borrower, records: _ } = envelope;
+    Ok(CreditApplication { id, customer, amount, account, first_time_borrower, features, shared })
 }
 
-fn parse_envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
-    let mut envelope = CaseEnvelope::default();
+fn parse_envelope<'j>(fields: &'j [Field]) -> Result<ApplicationEnvelope<'j>, FieldError> {
+    let mut envelope = ApplicationEnvelope::default();
     for (index, (name, value)) in fields.iter().enumerate() {
-        let field = Path::Root.field(name);
+        let field = FieldPath::Root.field(name);
         if fields[..index].iter().any(|(earlier, _)| earlier == name) {
             return Err(field.error("is given twice"));
         }
@@ -210,14 +210,14 @@ fn parse_envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldErro
 
 /// Adds the facts from signed records to the features.
 fn apply_shared_records(
-    envelope: &CaseEnvelope,
+    envelope: &ApplicationEnvelope,
     reader: &mut FeatureReader,
     context: &ParseContext,
 ) -> Result<Vec<ConsentedRecord>, FieldError> {
     if envelope.records.is_empty() {
         return Ok(Vec::new());
     }
-    let path = Path::Root.field("shared");
+    let path = FieldPath::Root.field("shared");
     let Some(customer) = envelope.customer.as_deref().or(envelope.id.as_deref()) else {
         return Err(path.error("requires the customer that the signed records refer to"));
     };
@@ -232,7 +232,7 @@ fn apply_shared_records(
 }
 
 /// Parses a lender-defined id: any non-empty string, or a number.
-fn parse_external_id(value: &Json, field: &Path) -> Result<String, FieldError> {
+fn parse_external_id(value: &Json, field: &FieldPath) -> Result<String, FieldError> {
     match value {
         Json::Text(text) if !text.is_empty() => Ok(text.to_string()),
         Json::Number(digits) => Ok((*digits).to_owned()),
@@ -242,8 +242,8 @@ fn parse_external_id(value: &Json, field: &Path) -> Result<String, FieldError> {
     }
 }
 
-fn parse_amount(value: &Json, field: &Path) -> Result<Money, FieldError> {
-    let amount = Money::new(money(value, field)?);
+fn parse_amount(value: &Json, field: &FieldPath) -> Result<Money, FieldError> {
+    let amount = Money::new(parse_minor_units(value, field)?);
     let is_valid = !amount.is_zero() && amount <= Money::PRINCIPAL_MAX;
     if is_valid {
         Ok(amount)

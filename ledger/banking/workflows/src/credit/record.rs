@@ -4,8 +4,8 @@
 //! decided once and disbursed once. A single command records and disburses an approval, so no loan exists
 //! without its decision.
 
-use super::case::Case;
-use crate::order::OrderError;
+use super::case::CreditApplication;
+use crate::order::CommandError;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus;
@@ -141,17 +141,17 @@ impl DecisionRecorder<'_> {
     ///
     /// # Errors
     /// Returns an error if the ledger does not respond.
-    pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, OrderError> {
+    pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, CommandError> {
         let found = self
             .connection
-            .run_report(report_query::Decisions(vec![Case::derive_id(id, "decision")]))?
+            .run_report(report_query::Decisions(vec![CreditApplication::derive_id(id, "decision")]))?
             .pop()
             .flatten();
         Ok(found.map(StoredDecision::from))
     }
 
     /// Returns the name and error message of a missing field that is required for disbursement.
-    pub(super) fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
+    pub(super) fn missing_field(&self, case: &CreditApplication) -> Option<(&'static str, &'static str)> {
         self.product?;
         let required = [
             ("account", case.account.is_some(), "is missing: the borrower's account"),
@@ -165,14 +165,15 @@ impl DecisionRecorder<'_> {
     /// under the conditions of that time.
     pub(super) fn decide<'d>(
         &self,
-        (case, id): (&Case, &str),
+        (case, id): (&CreditApplication, &str),
         decider: &'d Decider,
         request: &Request,
         scratch: &mut Scratch,
-    ) -> Result<(Decision<'d>, RecordedDecision), OrderError> {
+    ) -> Result<(Decision<'d>, RecordedDecision), CommandError> {
         // The stop switch also holds back disbursements that were approved before it was set.
         let product = self.product.filter(|_| !request.is_stopped);
-        let submit = |decision: &Decision| self.submit((case, id), decision, decider, product);
+        let submit =
+            |decision: &Decision| self.record_decision_and_disburse((case, id), decision, decider, product);
         let decision = decider.decide(request, scratch);
         let result = submit(&decision)?;
         let retry_request = if result.recorded == Some(AgreementStatus::ExceedsSandbox) {
@@ -189,13 +190,13 @@ impl DecisionRecorder<'_> {
     }
 
     /// Records a decision in the ledger and, if it is an approval, disburses the loan under `product`.
-    fn submit(
+    fn record_decision_and_disburse(
         &self,
-        (case, id): (&Case, &str),
+        (case, id): (&CreditApplication, &str),
         decision: &Decision,
         decider: &Decider,
         product: Option<ProductId>,
-    ) -> Result<RecordedDecision, OrderError> {
+    ) -> Result<RecordedDecision, CommandError> {
         let entry = self.log_record((case, id), decision, decider);
         let loan = product.and_then(|product| disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
@@ -220,26 +221,26 @@ impl DecisionRecorder<'_> {
     }
 
     /// Executes a command with a single operation and returns its status.
-    fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, OrderError> {
+    fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, CommandError> {
         let reply = self.connection.execute(Body::Agreements(command.encode()))?;
         let Reply::Agreements(outcomes) = reply else {
-            return Err(OrderError::InvalidResponse("its type does not match the command".to_owned()));
+            return Err(CommandError::InvalidResponse("its type does not match the command".to_owned()));
         };
         let status = outcomes.first().map(|outcome| outcome.status);
-        status.ok_or_else(|| OrderError::InvalidResponse("it has no status".to_owned()))
+        status.ok_or_else(|| CommandError::InvalidResponse("it has no status".to_owned()))
     }
 
     /// Converts a decision to its form in the ledger's log.
     fn log_record(
         &self,
-        (case, id): (&Case, &str),
+        (case, id): (&CreditApplication, &str),
         decision: &Decision,
         decider: &Decider,
     ) -> CreditDecision {
         let policy = decider.policy();
         let shared = decision.shared.iter();
         CreditDecision {
-            id: Case::derive_id(id, "decision"),
+            id: CreditApplication::derive_id(id, "decision"),
             model: decision.model.get(),
             policy: decision.policy.get(),
             features: decision.features.get(),
@@ -271,7 +272,7 @@ impl DecisionRecorder<'_> {
 
 /// Builds the disbursement command for an approved application.
 fn disbursement_command(
-    (case, id): (&Case, &str),
+    (case, id): (&CreditApplication, &str),
     decision: &Decision,
     product_id: ProductId,
 ) -> Option<LoanOrder> {
@@ -280,7 +281,7 @@ fn disbursement_command(
         return None;
     };
     let [loan_id, event_id, decision_id] =
-        ["loan", "event", "decision"].map(|kind| Case::derive_id(id, kind));
+        ["loan", "event", "decision"].map(|kind| CreditApplication::derive_id(id, kind));
     // The score is stored as an integer: millionths of a probability, or whole points.
     let unit = if decision.scale == ModelScale::Probability { 10_000 } else { 10_000_000_000 };
     let opening = Opening {
@@ -316,7 +317,7 @@ mod tests {
 
     use super::*;
     use crate::credit::DecisionService;
-    use crate::credit::case::{ParseContext, read};
+    use crate::credit::case::{ParseContext, parse_application};
     use fen_book::loan::command::LoanCommand;
     use fen_book::loan::product::Product;
     use fen_connection::{Answer, ConnectionError, PendingReply, Query};
@@ -339,7 +340,7 @@ limit = "20000000"
 annual_rate = "9.6"
 periods = 12
 "#;
-    const CARD: &[u8] = br#"
+    const SCORECARD: &[u8] = br#"
 [scorecard]
 base = 0
 [[characteristic]]
@@ -392,7 +393,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
     #[test]
     fn loan_is_decided_and_disbursed_in_one_request() {
         let connection = connection();
-        let decider = Decider::new(Policy::read(POLICY).unwrap(), |_| Model::read(CARD)).unwrap();
+        let decider = Decider::new(Policy::read(POLICY).unwrap(), |_| Model::read(SCORECARD)).unwrap();
         let service = DecisionService::new(
             decider,
             Path::new(""),
@@ -404,7 +405,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
             let line = format!(
                 r#"{{"id": "A-{income}", "account": 5, "amount": "100000", "features": {{"income": {income}}}}}"#
             );
-            let case = read(line.as_bytes(), 1, &mut reader, &context).unwrap();
+            let case = parse_application(line.as_bytes(), 1, &mut reader, &context).unwrap();
             let (decision, result) = service.decide(&case, &mut Scratch::default()).unwrap();
             (decision.outcome, result, connection.1.swap(0, Ordering::Relaxed))
         };

@@ -10,7 +10,7 @@ use thiserror::Error;
 
 /// An error from a payment file operation.
 #[derive(Debug, Error)]
-pub enum FilesError {
+pub enum PaymentFilesError {
     /// The whole file is rejected, or it is not stored locally.
     #[error(transparent)]
     Store(#[from] FileStoreError),
@@ -34,7 +34,7 @@ pub enum FilesError {
     Write(std::io::Error),
 }
 
-impl FilesError {
+impl PaymentFilesError {
     /// Returns whether this is an authorisation error: the caller lacks a role, or the role's scope is too
     /// narrow. Another user may succeed.
     pub fn is_permission_denied(&self) -> bool {
@@ -46,13 +46,13 @@ impl FilesError {
     }
 }
 
-impl From<fen_connection::ConnectionError> for FilesError {
+impl From<fen_connection::ConnectionError> for PaymentFilesError {
     fn from(error: fen_connection::ConnectionError) -> Self {
         Self::Books(error.into())
     }
 }
 
-impl From<ReportError> for FilesError {
+impl From<ReportError> for PaymentFilesError {
     fn from(error: ReportError) -> Self {
         match error {
             ReportError::Storage(error) => Self::Store(error),

@@ -1,6 +1,6 @@
 //! Who pays and who is paid by a file, for its approver.
 
-use super::{FilesError, PaymentFiles};
+use super::{PaymentFiles, PaymentFilesError};
 use fen_book::payment_files::BatchEntry;
 use fen_payments::file_store::FileStoreError;
 use fen_payments::item::FileElement;
@@ -40,9 +40,9 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the file is not stored locally or cannot be read.
-    pub fn parties(&self, entry: &BatchEntry) -> Result<FileParties, FilesError> {
+    pub fn parties(&self, entry: &BatchEntry) -> Result<FileParties, PaymentFilesError> {
         let stored = self.store.find(entry)?;
-        let mut source = stored.source()?;
+        let mut source = stored.open_items()?;
         let (mut payers, mut payees) = (HashMap::new(), HashMap::new());
         while let Some(element) = source.next_element().map_err(FileStoreError::from)? {
             let FileElement::Item(item) = element else { continue };

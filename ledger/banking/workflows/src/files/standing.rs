@@ -1,6 +1,6 @@
 //! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
-use super::{EraseResult, FilesError, LoadedRules, PaymentFiles};
+use super::{EraseRemittanceTextsResult, LoadedRules, PaymentFiles, PaymentFilesError};
 use fen_book::payment_files::{BatchOrder, BatchStatus, Instructions, Which};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::PaymentLedger as _;
@@ -20,16 +20,21 @@ impl PaymentFiles<'_> {
         path: &Path,
         loaded_rules: &LoadedRules,
         recurring: &Recurrence,
-    ) -> Result<RegistrationSummary, FilesError> {
+    ) -> Result<RegistrationSummary, PaymentFilesError> {
         let today = self.business_date()?.unwrap_or_else(|| loaded_rules.now().0);
         let file = File::open(path).map_err(|error| FileStoreError::Io(path.to_owned(), error))?;
         let (file, schedule) = ((file, &loaded_rules.rules), (recurring, today));
-        let created =
-            standing::register(&self.books, &self.store, &mut self.remittance_store(), file, schedule);
+        let created = standing::register_standing_instructions(
+            &self.books,
+            &self.store,
+            &mut self.remittance_store(),
+            file,
+            schedule,
+        );
         let created = created.map_err(|error| match error {
             RunError::File(error) => FileStoreError::Rejected(error).into(),
-            RunError::Ledger(error) => FilesError::Books(error),
-            RunError::Spool(_) => FilesError::Stopped(error),
+            RunError::Ledger(error) => PaymentFilesError::Books(error),
+            RunError::Spool(_) => PaymentFilesError::Stopped(error),
         })?;
         if let Some(nodes) = &self.nodes {
             self.report_missing_nodes(self.store.replicate_instruction_texts(&created, &**nodes));
@@ -41,7 +46,7 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn standing(&self) -> Result<Instructions, FilesError> {
+    pub fn list_standing_instructions(&self) -> Result<Instructions, PaymentFilesError> {
         Ok(self.books.standing_instructions(Which::All)?)
     }
 
@@ -49,11 +54,11 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the registry rejects the cancellation.
-    pub fn cancel_standing(&self, name: &str, cancelled_by: &str) -> Result<BatchStatus, FilesError> {
+    pub fn cancel_standing(&self, name: &str, cancelled_by: &str) -> Result<BatchStatus, PaymentFilesError> {
         let command = BatchOrder::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
         let status = self.books.registry(&command)?.outcome.status;
         let is_done = matches!(status, BatchStatus::Created | BatchStatus::Exists);
-        if is_done { Ok(status) } else { Err(FilesError::Rejected(status)) }
+        if is_done { Ok(status) } else { Err(PaymentFilesError::Rejected(status)) }
     }
 
     /// Erases an instruction's remittance texts, locally and on all nodes. Payments that it already made
@@ -61,9 +66,9 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the disk fails or no node is reachable.
-    pub fn erase_standing(&self, name: &str) -> Result<EraseResult, FilesError> {
+    pub fn erase_standing(&self, name: &str) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
         let (missing, existed) = self.store.erase_instruction(name, self.nodes.as_ref())?;
-        Ok(EraseResult { existed, missing })
+        Ok(EraseRemittanceTextsResult { existed, missing })
     }
 
     /// Registers the standing instruction files up to the business date. Returns the next date on which an
@@ -71,9 +76,15 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// After an error, a retry resumes.
-    pub fn register_standing(&self, loaded_rules: &LoadedRules) -> Result<Option<Day>, FilesError> {
+    pub fn register_standing(&self, loaded_rules: &LoadedRules) -> Result<Option<Day>, PaymentFilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());
-        Ok(standing::enter_days(&self.books, &self.store, &mut self.remittance_store(), rules, today)?)
+        Ok(standing::register_due_files(
+            &self.books,
+            &self.store,
+            &mut self.remittance_store(),
+            rules,
+            today,
+        )?)
     }
 }

@@ -1,7 +1,7 @@
 //! Binary encoding of deposit products, sweeps and spending rules. Fields are written in sequence, as for loans
 //! (`loan/codec.rs`).
 
-use crate::codec::{Reader, Writer, choices};
+use crate::codec::{FieldReader, FieldWriter, choices};
 use crate::deposit::product::{Charges, DepositProduct, TIERS_MAX};
 use crate::deposit::sweep::Sweep;
 use crate::purpose::rule::{PAYEES_MAX, SpendingRule};
@@ -29,7 +29,7 @@ choices! {
     backdated: Backdated;
 }
 
-impl Writer {
+impl FieldWriter {
     fn annual_rate(&mut self, rate: AnnualRate) {
         self.u128(rate.parts().cast_unsigned());
     }
@@ -168,7 +168,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     fn annual_rate(&mut self) -> Option<AnnualRate> {
         AnnualRate::from_parts(self.u128()?.cast_signed())
     }
@@ -182,7 +182,7 @@ impl Reader<'_> {
         Some((mode, RoundingUnit::from_fraction(self.u128()?, self.u128()?)?))
     }
 
-    fn tiers(&mut self) -> Option<Vec<Tier>> {
+    fn rate_tiers(&mut self) -> Option<Vec<Tier>> {
         self.list(TIERS_MAX, |reader| {
             Some(Tier { above: reader.deposit_money()?, annual_rate: reader.annual_rate()? })
         })
@@ -209,7 +209,7 @@ impl Reader<'_> {
         Some(Withholding { percent, mode, to })
     }
 
-    fn term(&mut self) -> Option<Term> {
+    fn deposit_term(&mut self) -> Option<Term> {
         if self.flag()? { self.day().map(Term::MaturesOn) } else { self.u16().map(Term::Months) }
     }
 
@@ -225,10 +225,11 @@ impl Reader<'_> {
 
     fn deposit_terms(&mut self) -> Option<DepositTerms> {
         Some(DepositTerms {
-            tiers: self.tiers()?,
+            tiers: self.rate_tiers()?,
             tier_rule: self.tier_rule()?,
-            changes: self
-                .list(TIERS_MAX, |reader| Some(RateChange { on: reader.day()?, tiers: reader.tiers()? }))?,
+            changes: self.list(TIERS_MAX, |reader| {
+                Some(RateChange { on: reader.day()?, tiers: reader.rate_tiers()? })
+            })?,
             change_rule: self.change_rule()?,
             balance: self.balance_rule()?,
             minimum: self.optional(|reader| {
@@ -246,7 +247,7 @@ impl Reader<'_> {
                 Some(Overdraft { annual_rate: reader.annual_rate()?, free: reader.deposit_money()? })
             })?,
             withholding: self.optional(Self::withholding)?,
-            term: self.optional(Self::term)?,
+            term: self.optional(Self::deposit_term)?,
             early: self.optional(Self::early_withdrawal)?,
             after_maturity: self.optional(|reader| {
                 Some(AfterMaturity { annual_rate: reader.annual_rate()?, on: reader.matured_on()? })
@@ -265,7 +266,7 @@ impl Reader<'_> {
             Some(HeldRate { months: reader.u16()?, annual_rate: reader.annual_rate()? })
         })?;
         if self.flag()? {
-            terms.introductory = Some(IntroductoryRates { months: self.u16()?, tiers: self.tiers()? });
+            terms.introductory = Some(IntroductoryRates { months: self.u16()?, tiers: self.rate_tiers()? });
         }
         Some(terms)
     }

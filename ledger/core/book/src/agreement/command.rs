@@ -7,8 +7,8 @@
 use super::lending::DecidedLoan;
 use super::status::AgreementStatus;
 use crate::clearing::{POSTING_STEPS, step_id};
-use crate::codec::{Reader, Writer};
-use crate::collections::CollectionOrder;
+use crate::codec::{FieldReader, FieldWriter};
+use crate::collections::CollectionCaseOperation;
 use crate::customer::CustomerRecord;
 use crate::decision::CreditDecision;
 use crate::deposit::product::DepositProduct;
@@ -43,26 +43,26 @@ const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
 const KIND_MICROFINANCE: u8 = 106;
 
 // The tags of the actions in the log.
-const OPEN_DEPOSIT: u8 = 1;
-const CLOSE_DEPOSIT: u8 = 2;
-const SET_RULE: u8 = 3;
-const END_RULE: u8 = 4;
-const HOLD: u8 = 5;
-const RELEASE: u8 = 6;
-const DECIDE: u8 = 20;
-const WITHDRAW_CONSENT: u8 = 21;
-const SET_CUSTOMER: u8 = 7;
-const CLOSE_PERIOD: u8 = 8;
-const REOPEN_PERIOD: u8 = 9;
-const VALUE_TRANSFER: u8 = 10;
-const SET_SWEEP: u8 = 11;
-const END_SWEEP: u8 = 12;
-const REACTIVATE: u8 = 13;
+const TAG_OPEN_DEPOSIT: u8 = 1;
+const TAG_CLOSE_DEPOSIT: u8 = 2;
+const TAG_SET_SPENDING_RULE: u8 = 3;
+const TAG_END_SPENDING_RULE: u8 = 4;
+const TAG_PLACE_HOLD: u8 = 5;
+const TAG_RELEASE_HOLD: u8 = 6;
+const TAG_RECORD_CREDIT_DECISION: u8 = 20;
+const TAG_WITHDRAW_CONSENT: u8 = 21;
+const TAG_SET_CUSTOMER: u8 = 7;
+const TAG_CLOSE_PERIOD: u8 = 8;
+const TAG_REOPEN_PERIOD: u8 = 9;
+const TAG_CHANGE_VALUE_DATE: u8 = 10;
+const TAG_SET_SWEEP: u8 = 11;
+const TAG_END_SWEEP: u8 = 12;
+const TAG_REACTIVATE_ACCOUNT: u8 = 13;
 /// A value date change that also corrects posted interest.
 const VALUE_TRANSFER_WITH_CORRECTION: u8 = 14;
-const RECEIVABLE: u8 = 30;
-const MICROFINANCE: u8 = 50;
-const COLLECTIONS: u8 = 60;
+const TAG_RECEIVABLE_OPERATION: u8 = 30;
+const TAG_MICROFINANCE_OPERATION: u8 = 50;
+const TAG_COLLECTION_OPERATION: u8 = 60;
 
 /// An adjustment of interest that is already posted, in minor units: positive if too little was posted,
 /// negative if too much.
@@ -166,7 +166,7 @@ pub enum AgreementAction {
     /// Reactivates a dormant account after the customer has made contact, which allows payments again.
     Reactivate,
     /// An operation on the collection case of one of the account's loans.
-    Collections(CollectionOrder),
+    Collections(CollectionCaseOperation),
     /// Sets the customer record, which governs all of the customer's accounts.
     SetCustomer(Box<CustomerRecord>),
     /// Closes an accounting period bank-wide: value dates up to this day are no longer accepted.
@@ -218,7 +218,7 @@ impl AgreementAction {
 }
 
 /// Returns the kind byte of a command with these operations.
-fn kind_of(operations: &[AgreementOrder]) -> u8 {
+fn command_kind_byte(operations: &[AgreementOrder]) -> u8 {
     let has_microfinance = operations.iter().any(|operation| operation.act.microfinance().is_some());
     if has_microfinance { KIND_MICROFINANCE } else { KIND_OPERATIONS }
 }
@@ -226,7 +226,7 @@ fn kind_of(operations: &[AgreementOrder]) -> u8 {
 impl AgreementCommand {
     /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         match self {
             Self::PutProduct(product) => {
                 let has_extended_terms = product.terms.has_extended_fields();
@@ -246,7 +246,7 @@ impl AgreementCommand {
                 }
             }
             Self::Orders(operations) => {
-                writer.u8(kind_of(operations));
+                writer.u8(command_kind_byte(operations));
                 writer.u32(u32::try_from(operations.len()).unwrap_or(u32::MAX));
                 for operation in operations {
                     writer.agreement(operation);
@@ -287,7 +287,7 @@ impl AgreementCommand {
     }
 
     /// Returns the status with which every book rejects a product that cannot be encoded in the log.
-    pub fn rejection(&self) -> Option<AgreementStatus> {
+    pub fn encoding_rejection(&self) -> Option<AgreementStatus> {
         let Self::PutProduct(product) = self else { return None };
         let round_trips = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
         if round_trips { None } else { product.first_contradiction() }
@@ -304,7 +304,7 @@ impl AgreementCommand {
     }
 
     fn read(body: &[u8]) -> Option<Self> {
-        let mut reader = Reader::new(body);
+        let mut reader = FieldReader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
             (KIND_PRODUCT, 1) => Self::PutProduct(Box::new(reader.deposit_product()?)),
             (KIND_EXTENDED_PRODUCT, 1) => {
@@ -320,7 +320,7 @@ impl AgreementCommand {
             (kind @ (KIND_OPERATIONS | KIND_MICROFINANCE), count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
                 let operations = (0..count).map(|_| reader.agreement()).collect::<Option<Vec<_>>>();
-                Self::Orders(operations.filter(|operations| kind_of(operations) == kind)?)
+                Self::Orders(operations.filter(|operations| command_kind_byte(operations) == kind)?)
             }
             (KIND_LOANS, count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_ORDERS_MAX)?;
@@ -391,7 +391,7 @@ impl AgreementCommand {
     /// Returns the number of events in an encoded command and the number of timestamps that they need; zero
     /// for both if the bytes are not a command.
     pub(crate) fn event_and_timestamp_counts(body: &[u8]) -> (usize, usize) {
-        let mut reader = Reader::new(body);
+        let mut reader = FieldReader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let timestamps_per_event =
@@ -400,48 +400,48 @@ impl AgreementCommand {
     }
 }
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn agreement(&mut self, operation: &AgreementOrder) {
         self.u128(operation.account_id.get());
         self.date(operation.effective_on);
         match &operation.act {
             AgreementAction::OpenDeposit { product_id, renews } => {
-                self.u8(OPEN_DEPOSIT);
+                self.u8(TAG_OPEN_DEPOSIT);
                 self.u128(*product_id);
                 self.flag(*renews);
             }
-            AgreementAction::CloseDeposit => self.u8(CLOSE_DEPOSIT),
+            AgreementAction::CloseDeposit => self.u8(TAG_CLOSE_DEPOSIT),
             AgreementAction::SetRule(rule) => {
-                self.u8(SET_RULE);
+                self.u8(TAG_SET_SPENDING_RULE);
                 self.spending_rule(rule);
             }
-            AgreementAction::EndRule => self.u8(END_RULE),
+            AgreementAction::EndRule => self.u8(TAG_END_SPENDING_RULE),
             AgreementAction::Hold { reference, amount, released_by } => {
-                self.u8(HOLD);
+                self.u8(TAG_PLACE_HOLD);
                 self.u128(*reference);
                 self.amount(*amount);
                 self.list(released_by, |writer, party| writer.u128(party.get()));
             }
             AgreementAction::Release { reference, left, by } => {
-                self.u8(RELEASE);
+                self.u8(TAG_RELEASE_HOLD);
                 self.u128(*reference);
                 self.amount(*left);
                 self.optional(*by, |writer, party| writer.u128(party.get()));
             }
             AgreementAction::Receivable(operation) => {
-                self.u8(RECEIVABLE);
+                self.u8(TAG_RECEIVABLE_OPERATION);
                 self.receivable(operation);
             }
             AgreementAction::Decide(decision) => {
-                self.u8(DECIDE);
+                self.u8(TAG_RECORD_CREDIT_DECISION);
                 self.credit_decision(decision);
             }
             AgreementAction::WithdrawConsent { consent } => {
-                self.u8(WITHDRAW_CONSENT);
+                self.u8(TAG_WITHDRAW_CONSENT);
                 self.u128(*consent);
             }
             AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                self.u8(correction.map_or(VALUE_TRANSFER, |_| VALUE_TRANSFER_WITH_CORRECTION));
+                self.u8(correction.map_or(TAG_CHANGE_VALUE_DATE, |_| VALUE_TRANSFER_WITH_CORRECTION));
                 self.u128(transfer_id.get());
                 self.day(*value_on);
                 if let Some(Correction { interest, tax }) = correction {
@@ -450,46 +450,48 @@ impl Writer {
                 }
             }
             AgreementAction::SetSweep(sweep) => {
-                self.u8(SET_SWEEP);
+                self.u8(TAG_SET_SWEEP);
                 self.sweep(sweep);
             }
             AgreementAction::Microfinance(action) => {
-                self.u8(MICROFINANCE);
+                self.u8(TAG_MICROFINANCE_OPERATION);
                 self.microfinance(action);
             }
-            AgreementAction::EndSweep => self.u8(END_SWEEP),
-            AgreementAction::Reactivate => self.u8(REACTIVATE),
+            AgreementAction::EndSweep => self.u8(TAG_END_SWEEP),
+            AgreementAction::Reactivate => self.u8(TAG_REACTIVATE_ACCOUNT),
             AgreementAction::Collections(order) => {
-                self.u8(COLLECTIONS);
+                self.u8(TAG_COLLECTION_OPERATION);
                 self.collection_order(order);
             }
             AgreementAction::SetCustomer(record) => {
-                self.u8(SET_CUSTOMER);
+                self.u8(TAG_SET_CUSTOMER);
                 self.customer_record(record);
             }
             AgreementAction::ClosePeriod { through } => {
-                self.u8(CLOSE_PERIOD);
+                self.u8(TAG_CLOSE_PERIOD);
                 self.day(*through);
             }
             AgreementAction::ReopenPeriod { from } => {
-                self.u8(REOPEN_PERIOD);
+                self.u8(TAG_REOPEN_PERIOD);
                 self.day(*from);
             }
         }
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn agreement(&mut self) -> Option<AgreementOrder> {
         let (account_id, effective_on) = (AccountId::new(self.u128()?), BusinessDate::new(self.i32()?));
         let action = match self.u8()? {
-            OPEN_DEPOSIT => AgreementAction::OpenDeposit { product_id: self.u128()?, renews: self.flag()? },
-            CLOSE_DEPOSIT => AgreementAction::CloseDeposit,
-            SET_RULE => AgreementAction::SetRule(Box::new(self.spending_rule()?)),
-            END_RULE => AgreementAction::EndRule,
-            DECIDE => AgreementAction::Decide(Box::new(self.credit_decision()?)),
-            WITHDRAW_CONSENT => AgreementAction::WithdrawConsent { consent: self.u128()? },
-            VALUE_TRANSFER => AgreementAction::ValueTransfer {
+            TAG_OPEN_DEPOSIT => {
+                AgreementAction::OpenDeposit { product_id: self.u128()?, renews: self.flag()? }
+            }
+            TAG_CLOSE_DEPOSIT => AgreementAction::CloseDeposit,
+            TAG_SET_SPENDING_RULE => AgreementAction::SetRule(Box::new(self.spending_rule()?)),
+            TAG_END_SPENDING_RULE => AgreementAction::EndRule,
+            TAG_RECORD_CREDIT_DECISION => AgreementAction::Decide(Box::new(self.credit_decision()?)),
+            TAG_WITHDRAW_CONSENT => AgreementAction::WithdrawConsent { consent: self.u128()? },
+            TAG_CHANGE_VALUE_DATE => AgreementAction::ValueTransfer {
                 transfer_id: TransferId::new(self.u128()?),
                 value_on: self.day()?,
                 correction: None,
@@ -502,25 +504,25 @@ impl Reader<'_> {
                     tax: self.u128()?.cast_signed(),
                 }),
             },
-            SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
-            MICROFINANCE => AgreementAction::Microfinance(self.microfinance()?),
-            END_SWEEP => AgreementAction::EndSweep,
-            REACTIVATE => AgreementAction::Reactivate,
-            COLLECTIONS => AgreementAction::Collections(self.collection_order()?),
-            SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),
-            CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
-            REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },
-            HOLD => AgreementAction::Hold {
+            TAG_SET_SWEEP => AgreementAction::SetSweep(self.sweep()?),
+            TAG_MICROFINANCE_OPERATION => AgreementAction::Microfinance(self.microfinance()?),
+            TAG_END_SWEEP => AgreementAction::EndSweep,
+            TAG_REACTIVATE_ACCOUNT => AgreementAction::Reactivate,
+            TAG_COLLECTION_OPERATION => AgreementAction::Collections(self.collection_order()?),
+            TAG_SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.customer_record()?)),
+            TAG_CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
+            TAG_REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },
+            TAG_PLACE_HOLD => AgreementAction::Hold {
                 reference: self.u128()?,
                 amount: self.amount()?,
                 released_by: self.list(PARTIES_MAX, |reader| reader.u128().map(AccountId::new))?,
             },
-            RELEASE => AgreementAction::Release {
+            TAG_RELEASE_HOLD => AgreementAction::Release {
                 reference: self.u128()?,
                 left: self.amount()?,
                 by: self.optional(|reader| reader.u128().map(AccountId::new))?,
             },
-            RECEIVABLE => AgreementAction::Receivable(self.receivable()?),
+            TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.receivable()?),
             _ => return None,
         };
         Some(AgreementOrder { account_id, effective_on, act: action })

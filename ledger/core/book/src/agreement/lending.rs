@@ -3,7 +3,7 @@
 //! A lender that decides in real time therefore waits for only one log write, and nothing is disbursed on a
 //! decision that the ledger rejects. History records the two as consecutive events.
 
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::decision::CreditDecision;
 use crate::loan::order::LoanOrder;
 
@@ -16,14 +16,14 @@ pub struct DecidedLoan {
     pub order: LoanOrder,
 }
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn decided_loan(&mut self, loan: &DecidedLoan) {
         self.credit_decision(&loan.decision);
         self.order(&loan.order);
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn decided_loan(&mut self) -> Option<DecidedLoan> {
         Some(DecidedLoan { decision: self.credit_decision()?, order: self.order()? })
     }

@@ -27,7 +27,9 @@ impl Book {
                 return vec![Outcome { timestamp: last, status }];
             }
             AgreementCommand::Orders(operations) => operations,
-            AgreementCommand::Lend(loans) => return self.lend(loans, last, prefetch),
+            AgreementCommand::Lend(loans) => {
+                return self.record_decisions_and_disburse(loans, last, prefetch);
+            }
         };
         let timestamps_per_operation = AgreementCommand::timestamps_per_operation(body);
         let count = u64::try_from(operations.len()).unwrap_or(u64::MAX);
@@ -69,10 +71,10 @@ impl Book {
                 AgreementAction::ClosePeriod { through } => self.close_period(*through),
                 AgreementAction::ReopenPeriod { from } => self.reopen_period(*from),
                 AgreementAction::Hold { reference, amount, released_by } => {
-                    self.hold(operation.account_id, *reference, *amount, released_by)
+                    self.place_hold(operation.account_id, *reference, *amount, released_by)
                 }
                 AgreementAction::Release { reference, left, by } => {
-                    self.release(operation.account_id, *reference, *left, *by)
+                    self.release_hold(operation.account_id, *reference, *left, *by)
                 }
                 AgreementAction::Receivable(receivable) => {
                     self.apply_receivable_operation(operation.account_id, receivable, timestamp, prefetch)

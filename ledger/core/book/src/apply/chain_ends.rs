@@ -5,7 +5,7 @@ use crate::command_batch::TransferBatch;
 use crate::opening::ChainEnd;
 use crate::outcome::{ChainOutcome, EVENTS_MAX, Outcome};
 use crate::pendings::Pending;
-use crate::plan::{View, reject};
+use crate::plan::{PlanningView, reject};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
@@ -38,7 +38,7 @@ impl Book {
         previous_timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> ChainOutcome {
-        let view = View { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, overlay: None };
         let timestamp = Timestamp::new(previous_timestamp.get().saturating_add(1));
         if let Some(outcome) = precheck_chain_end(view, event, timestamp) {
             return ChainOutcome { outcome, members: 0 };
@@ -57,7 +57,7 @@ impl Book {
         if outcome.status.burns_id() && outcomes.first() != Some(&outcome) {
             // Whichever transfer was rejected, the client sees the failure under the first id, so burn that
             // id.
-            self.burn(event.id);
+            self.mark_id_permanently_rejected(event.id);
         }
         let is_done = outcome.status == CreateTransferStatus::Created;
         ChainOutcome { outcome, members: if is_done { u32::try_from(count).unwrap_or(u32::MAX) } else { 0 } }
@@ -90,7 +90,7 @@ impl Book {
 /// Returns the outcome of an event if it can be determined without reading the chain: invalid flags, or an id
 /// that was already used.
 fn precheck_chain_end(
-    view: View<'_>,
+    view: PlanningView<'_>,
     event: &ChainEnd,
     timestamp: Timestamp,
 ) -> Option<Outcome<CreateTransferStatus>> {

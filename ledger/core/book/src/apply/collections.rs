@@ -2,7 +2,7 @@
 
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
-use crate::collections::{AllLoans, CollectionOrder, Collections, CollectionsView};
+use crate::collections::{AllLoans, CollectionCaseOperation, CollectionCaseRegister, CollectionsView};
 use crate::loan::order::LoanId;
 use crate::quantity::{AccountId, Timestamp};
 use fen_terms::Day;
@@ -15,7 +15,7 @@ impl Book {
     }
 
     #[inline]
-    fn collections_mut(&mut self) -> (&mut Collections, AllLoans<'_>) {
+    fn collections_mut(&mut self) -> (&mut CollectionCaseRegister, AllLoans<'_>) {
         let book =
             AllLoans { loans: &self.loans, microfinance: &self.microfinance, accounts: &self.accounts };
         (&mut self.collections, book)
@@ -24,7 +24,7 @@ impl Book {
     pub(crate) fn apply_collection_order(
         &mut self,
         account_id: AccountId,
-        order: &CollectionOrder,
+        order: &CollectionCaseOperation,
     ) -> AgreementStatus {
         if !self.behaviour().supports_collections() {
             return AgreementStatus::CollectionsNeedAnUpgrade;
@@ -68,6 +68,6 @@ impl Book {
     /// Adjusts the collections to a shard split, after the loans have been separated.
     pub(crate) fn split_collections(&mut self, is_parent: bool) {
         let (collections, book) = self.collections_mut();
-        collections.split(book, is_parent);
+        collections.drop_promises_of_moved_loans(book, is_parent);
     }
 }

@@ -19,7 +19,7 @@ const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 impl Book {
     /// Records each decision and disburses its loan. Once the decision is recorded, the outcome is the loan's
     /// own status.
-    pub(crate) fn lend(
+    pub(crate) fn record_decisions_and_disburse(
         &mut self,
         loans: Vec<DecidedLoan>,
         last: Timestamp,
@@ -115,7 +115,7 @@ impl Book {
             return Status::Exists;
         }
         let day = self.day_of(timestamp);
-        self.decisions.withdraw(account, consent, (timestamp, day));
+        self.decisions.record_consent_withdrawal(account, consent, (timestamp, day));
         Status::Created
     }
 

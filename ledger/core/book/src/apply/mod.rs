@@ -21,7 +21,7 @@ mod receivables;
 
 use crate::book::Book;
 use crate::command::{Command, Reply};
-use crate::command_batch::{AccountBatch, OpeningBatch, ReceiptBatch, TransferBatch, run};
+use crate::command_batch::{AccountBatch, AccountOpeningBatch, TransferBatch, TransferWithReceiptBatch, run};
 use crate::payment_files::{BatchOrder, BatchReply, BatchStatus};
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
@@ -52,7 +52,7 @@ impl Book {
         self.day_end_item = None;
         #[cfg(feature = "planted")]
         crate::planted::fail_if_injected(command);
-        self.expire(now);
+        self.expire_pending_transfers(now);
         // The passage of time has no caller to record.
         if !matches!(command, Command::Pulse | Command::Behave(_) | Command::Caller(_)) {
             self.record_caller();
@@ -65,10 +65,10 @@ impl Book {
                 Reply::Transfers(self.run_transfers::<TransferBatch>(events, timestamp, prefetch))
             }
             Command::CreateTransfersWithBalances(events) => {
-                Reply::Receipts(self.run_transfers::<ReceiptBatch>(events, timestamp, prefetch))
+                Reply::Receipts(self.run_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch))
             }
             Command::OpenAccounts(events) => {
-                Reply::Openings(run::<OpeningBatch>(self, events, timestamp, prefetch))
+                Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, prefetch))
             }
             Command::SetLimits(events) => Reply::Limits(self.set_limits(events, timestamp)),
             Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp, prefetch)),
@@ -119,7 +119,7 @@ impl Book {
     }
 
     /// Expires every pending transfer that has timed out at `now`.
-    fn expire(&mut self, now: Timestamp) {
+    fn expire_pending_transfers(&mut self, now: Timestamp) {
         while let Some(pending) = self.pendings.first_expired(now) {
             self.post_expiry(&pending, now);
         }

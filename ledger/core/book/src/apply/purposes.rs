@@ -3,14 +3,14 @@
 
 use crate::account::{Account, AccountFlags};
 use crate::agreement::status::AgreementStatus as Status;
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, run};
+use crate::command_batch::{InternalTransferBatch, run};
 use crate::day_end_item::DayEndItem;
 use crate::loan::register::customer;
 use crate::prefetch::Prefetch;
-use crate::purpose::REMAINDER_CODE;
+use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::{AccountRestrictions, HOLDS_MAX, Held, RemainderPayment};
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
@@ -86,7 +86,7 @@ impl Book {
         Status::Created
     }
 
-    pub(crate) fn hold(
+    pub(crate) fn place_hold(
         &mut self,
         account_id: AccountId,
         reference: u128,
@@ -113,7 +113,7 @@ impl Book {
 
     /// Releases a hold down to `left`, once all required parties have approved the same amount. The operation
     /// specifies the amount that remains, so a retry releases nothing further.
-    pub(crate) fn release(
+    pub(crate) fn release_hold(
         &mut self,
         account_id: AccountId,
         reference: u128,
@@ -178,7 +178,8 @@ impl Book {
         slot: AccountSlot,
         change: impl FnOnce(&mut AccountRestrictions),
     ) {
-        let has_agreements = self.purposes.change(slot, change) || self.deposits.is_dormant(slot);
+        let has_agreements =
+            self.purposes.update_restrictions(slot, change) || self.deposits.is_dormant(slot);
         let account = self.accounts.get_mut(slot);
         let has_agreements = has_agreements || self.purposes.customers.owner_of(account.id).is_some();
         account.flags = if has_agreements {
@@ -194,7 +195,7 @@ impl Book {
             self.purposes.customers.record_change(change);
         }
         if self.purposes.get(change.slot).is_some() {
-            self.purposes.change(change.slot, |agreements| agreements.record(change));
+            self.purposes.update_restrictions(change.slot, |agreements| agreements.record(change));
         }
     }
 
@@ -247,7 +248,7 @@ impl Book {
             }
             // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
             // block day-end.
-            self.purposes.change(slot, |agreements| {
+            self.purposes.update_restrictions(slot, |agreements| {
                 let Some(rule) = &mut agreements.rule else { return };
                 if is_deferred {
                     to = rule.rest_to;
@@ -266,15 +267,15 @@ impl Book {
             }
             *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
             let transfer = Transfer {
-                id: bank_id(*timestamp),
+                id: bank_generated_transfer_id(*timestamp),
                 debit_account_id: account.id,
                 credit_account_id: to,
                 amount: Amount::new(remainder),
                 ledger: account.ledger,
-                code: Code::new(REMAINDER_CODE),
+                code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
                 ..Transfer::default()
             };
-            run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
+            run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
         }
         count
     }

@@ -45,7 +45,7 @@ impl Book {
             }
             DayEndItem::Receivable(index) => self.receivables.wake_on(index, None),
             DayEndItem::Rule(slot) => {
-                self.purposes.change(AccountSlot::new(slot), |state| {
+                self.purposes.update_restrictions(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {
                         rule.rest_to = None;
                     }

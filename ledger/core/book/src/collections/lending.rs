@@ -7,14 +7,14 @@ use crate::loan::order::LoanId;
 use crate::loan::performance::{LoanPerformance, PortfolioStatus};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
-use crate::microfinance::register::{Microfinance, TakingsLoanKey};
+use crate::microfinance::register::{MicrofinanceRegister, TakingsLoanKey};
 use crate::microfinance::takings::TakingsLoan;
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
 /// The location of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum LoanRef {
+pub(super) enum LoanLocation {
     Scheduled(LoanSlot),
     Takings(TakingsLoanKey),
 }
@@ -22,7 +22,7 @@ pub(super) enum LoanRef {
 /// The properties by which a list selects and orders an open loan.
 #[derive(Clone, Copy)]
 pub(super) struct OpenLoan {
-    pub(super) at: LoanRef,
+    pub(super) at: LoanLocation,
     pub(super) id: LoanId,
     pub(super) principal: Money,
     pub(super) first_unpaid_on: Day,
@@ -32,33 +32,38 @@ pub(super) struct OpenLoan {
 #[derive(Clone, Copy)]
 pub(crate) struct AllLoans<'a> {
     pub(crate) loans: &'a Loans,
-    pub(crate) microfinance: &'a Microfinance,
+    pub(crate) microfinance: &'a MicrofinanceRegister,
     pub(crate) accounts: &'a Accounts,
 }
 
 impl AllLoans<'_> {
-    fn serves(self, key: TakingsLoanKey) -> bool {
+    fn serves_takings_loan(self, key: TakingsLoanKey) -> bool {
         self.accounts.serves(self.accounts.read(key.0).id)
     }
 
     /// Finds a loan that this book serves.
-    pub(super) fn find(self, id: LoanId) -> Option<LoanRef> {
-        let takings = || self.microfinance.by_id.get(&id).copied().filter(|key| self.serves(*key));
-        self.loans.register.slot_of(id).map(LoanRef::Scheduled).or_else(|| takings().map(LoanRef::Takings))
+    pub(super) fn find(self, id: LoanId) -> Option<LoanLocation> {
+        let takings =
+            || self.microfinance.by_id.get(&id).copied().filter(|key| self.serves_takings_loan(*key));
+        self.loans
+            .register
+            .slot_of(id)
+            .map(LoanLocation::Scheduled)
+            .or_else(|| takings().map(LoanLocation::Takings))
     }
 
     /// Returns the takings loans that this book serves.
-    pub(super) fn takings(self) -> impl Iterator<Item = TakingsLoanKey> {
-        self.microfinance.by_id.values().copied().filter(move |key| self.serves(*key))
+    pub(super) fn served_takings_loans(self) -> impl Iterator<Item = TakingsLoanKey> {
+        self.microfinance.by_id.values().copied().filter(move |key| self.serves_takings_loan(*key))
     }
 
     /// Visits each open loan that this book serves.
     #[inline]
     pub(super) fn for_each_open(self, mut visit: impl FnMut(OpenLoan)) {
         self.loans.for_each_open(|slot, id, principal, first_unpaid_on| {
-            visit(OpenLoan { at: LoanRef::Scheduled(slot), id, principal, first_unpaid_on });
+            visit(OpenLoan { at: LoanLocation::Scheduled(slot), id, principal, first_unpaid_on });
         });
-        for at in self.takings().map(LoanRef::Takings) {
+        for at in self.served_takings_loans().map(LoanLocation::Takings) {
             if let Some(first_unpaid_on) = self.first_unpaid_on(at) {
                 let (id, principal) = self.id_and_principal(at);
                 visit(OpenLoan { at, id, principal, first_unpaid_on });
@@ -68,39 +73,39 @@ impl AllLoans<'_> {
 
     /// Returns a loan's id and outstanding principal.
     #[inline]
-    pub(super) fn id_and_principal(self, loan: LoanRef) -> (LoanId, Money) {
+    pub(super) fn id_and_principal(self, loan: LoanLocation) -> (LoanId, Money) {
         match loan {
-            LoanRef::Scheduled(slot) => {
+            LoanLocation::Scheduled(slot) => {
                 let record = self.loans.register.record(slot);
-                (record.id, record.owed())
+                (record.id, record.principal_towards_limits())
             }
-            LoanRef::Takings(key) => {
+            LoanLocation::Takings(key) => {
                 (self.microfinance.loan(key).id, self.microfinance.loan(key).principal())
             }
         }
     }
 
     #[inline]
-    pub(super) fn product(self, loan: LoanRef) -> ProductId {
+    pub(super) fn product(self, loan: LoanLocation) -> ProductId {
         match loan {
-            LoanRef::Scheduled(slot) => self.loans.register.agreement(slot).product_id,
-            LoanRef::Takings(key) => self.microfinance.loan(key).product_id,
+            LoanLocation::Scheduled(slot) => self.loans.register.agreement(slot).product_id,
+            LoanLocation::Takings(key) => self.microfinance.loan(key).product_id,
         }
     }
 
-    pub(super) fn account(self, loan: LoanRef) -> AccountSlot {
+    pub(super) fn account(self, loan: LoanLocation) -> AccountSlot {
         match loan {
-            LoanRef::Scheduled(slot) => self.loans.register.account(slot),
-            LoanRef::Takings((account, _)) => account,
+            LoanLocation::Scheduled(slot) => self.loans.register.account(slot),
+            LoanLocation::Takings((account, _)) => account,
         }
     }
 
     /// Returns the date of an open loan's oldest unpaid amount.
     #[inline]
-    pub(super) fn first_unpaid_on(self, loan: LoanRef) -> Option<Day> {
+    pub(super) fn first_unpaid_on(self, loan: LoanLocation) -> Option<Day> {
         match loan {
-            LoanRef::Scheduled(slot) => self.loans.first_unpaid_on(slot),
-            LoanRef::Takings(key) => {
+            LoanLocation::Scheduled(slot) => self.loans.first_unpaid_on(slot),
+            LoanLocation::Takings(key) => {
                 let loan = takings_performance(self.microfinance.loan(key), self.loans.today());
                 loan.overdue_since.or(loan.next_due.map(|(day, _)| day))
             }
@@ -108,11 +113,11 @@ impl AllLoans<'_> {
     }
 
     /// Returns a loan's performance on the business date.
-    pub(super) fn performance(self, loan: LoanRef) -> Option<LoanPerformance> {
+    pub(super) fn performance(self, loan: LoanLocation) -> Option<LoanPerformance> {
         let today = self.loans.today();
         match loan {
-            LoanRef::Scheduled(slot) => self.loans.performance(slot, (today, today), self.accounts),
-            LoanRef::Takings(key) => Some(takings_performance(self.microfinance.loan(key), today)),
+            LoanLocation::Scheduled(slot) => self.loans.performance(slot, (today, today), self.accounts),
+            LoanLocation::Takings(key) => Some(takings_performance(self.microfinance.loan(key), today)),
         }
     }
 }
@@ -131,7 +136,7 @@ pub(super) fn takings_performance(loan: &TakingsLoan, as_of: Day) -> LoanPerform
         holding,
         first_drawn_on: Some(loan.disbursed_on),
         drawn: Money::from_minor(loan.terms.amount.get()),
-        principal: loan.balance(),
+        principal: loan.principal_before_write_off(),
         overdue_since: as_of.plus_days(i64::from(days).saturating_neg()).filter(|_| days > 0),
         overdue,
         next_due: loan.next_due(as_of),

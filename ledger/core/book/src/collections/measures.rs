@@ -1,6 +1,6 @@
 //! The contribution of one loan to the totals of a month.
 //!
-//! Balances come from the loan as it is. Flows are the difference from its [`CaseRecord`], which holds its
+//! Balances come from the loan as it is. Flows are the difference from its [`CollectionCaseRecord`], which holds its
 //! figures at the previous month-end. A loan without a record is either new, so that everything about it is a
 //! flow of this month, or older than the recording, so that its flows are unknown and left out.
 
@@ -16,23 +16,23 @@ use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The buckets of days past due.
-pub const BUCKETS: [&str; 6] = ["current", "1-30", "31-60", "61-90", "91-180", "over 180"];
+pub const DAYS_PAST_DUE_BUCKETS: [&str; 6] = ["current", "1-30", "31-60", "61-90", "91-180", "over 180"];
 
-/// The states of a roll rate: the [`BUCKETS`], then the ways of leaving the portfolio.
-pub const ROLL_STATES: [&str; 9] =
+/// The states of a roll rate: the [`DAYS_PAST_DUE_BUCKETS`], then the ways of leaving the portfolio.
+pub const ROLL_RATE_STATES: [&str; 9] =
     ["current", "1-30", "31-60", "61-90", "91-180", "over 180", "repaid", "written_off", "sold"];
 
-// Indexes in `ROLL_STATES`.
+// Indexes in `ROLL_RATE_STATES`.
 const STATE_OVER_30_DAYS: u16 = 2;
 const STATE_OVER_90_DAYS: u16 = 4;
-const REPAID: u16 = 6;
-const WRITTEN_OFF: u16 = 7;
-const SOLD: u16 = 8;
+const STATE_REPAID: u16 = 6;
+const STATE_WRITTEN_OFF: u16 = 7;
+const STATE_SOLD: u16 = 8;
 
 named! {
     /// A total that is recorded for each month, product, officer and branch.
     Measure: u16 {
-        /// The outstanding principal. The detail is an index in [`BUCKETS`].
+        /// The outstanding principal. The detail is an index in [`DAYS_PAST_DUE_BUCKETS`].
         Outstanding = 1, "outstanding";
         /// The outstanding principal of restructured loans under observation.
         Restructured = 2, "restructured";
@@ -44,7 +44,7 @@ named! {
         Disbursed = 5, "disbursed";
         /// The principal written off or charged off.
         WrittenOff = 6, "written_off";
-        /// The principal at the previous month-end. The detail is `16 * from + to`, in [`ROLL_STATES`].
+        /// The principal at the previous month-end. The detail is `16 * from + to`, in [`ROLL_RATE_STATES`].
         Roll = 7, "roll";
         /// The change in a vintage's disbursements. From here on, the detail is a [`month_number`].
         VintageDisbursed = 8, "vintage_disbursed";
@@ -77,7 +77,7 @@ impl LoanTally {
 }
 
 /// The totals of one month, by product, team, measure and detail.
-pub(super) type Tallies = BTreeMap<(ProductId, u16, Measure, i32), LoanTally>;
+pub(super) type MonthlyLoanTotals = BTreeMap<(ProductId, u16, Measure, i32), LoanTally>;
 
 /// Returns the number of months from January of the year 0 to a day's month.
 pub fn month_number(day: Day) -> i32 {
@@ -94,7 +94,7 @@ pub(super) fn month_start(day: Day) -> Day {
 /// A loan's assignment and reminders, and its figures at the last month-end.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(super) struct CaseRecord {
+pub(super) struct CollectionCaseRecord {
     /// See [`LoanPerformance::principal`].
     principal: u64,
     collected: u64,
@@ -111,16 +111,16 @@ pub(super) struct CaseRecord {
     pub(super) team: u16,
     /// The team at the last month-end.
     reported_team: u16,
-    /// An index in [`ROLL_STATES`].
+    /// An index in [`ROLL_RATE_STATES`].
     state: u16,
 }
 
-const _: () = assert!(size_of::<CaseRecord>() == 48);
+const _: () = assert!(size_of::<CollectionCaseRecord>() == 48);
 
-impl CaseRecord {
+impl CollectionCaseRecord {
     /// Returns whether the loan had left the portfolio by the last month-end.
     fn has_left_portfolio(&self) -> bool {
-        self.month != 0 && self.state >= REPAID
+        self.month != 0 && self.state >= STATE_REPAID
     }
 
     /// Returns whether only a new loan event can make the loan count again. After a reassignment, its share of
@@ -130,10 +130,10 @@ impl CaseRecord {
     }
 
     fn written_off_principal(&self) -> i128 {
-        if self.state == WRITTEN_OFF { self.principal.into() } else { 0 }
+        if self.state == STATE_WRITTEN_OFF { self.principal.into() } else { 0 }
     }
 
-    fn with_month_end_state(&self, loan: &LoanPerformance, month: &Month) -> Self {
+    fn with_month_end_state(&self, loan: &LoanPerformance, month: &ReportingMonth) -> Self {
         let stored = |money: Money| u64::try_from(money.or_zero().get()).unwrap_or(u64::MAX);
         let state = match (loan.holding, loan.days_past_due(month.as_of)) {
             (PortfolioStatus::Open, 0) => 0,
@@ -142,9 +142,9 @@ impl CaseRecord {
             (PortfolioStatus::Open, 61..=90) => 3,
             (PortfolioStatus::Open, 91..=180) => STATE_OVER_90_DAYS,
             (PortfolioStatus::Open, _) => 5,
-            (PortfolioStatus::Repaid, _) => REPAID,
-            (PortfolioStatus::WrittenOff, _) => WRITTEN_OFF,
-            (PortfolioStatus::Sold, _) => SOLD,
+            (PortfolioStatus::Repaid, _) => STATE_REPAID,
+            (PortfolioStatus::WrittenOff, _) => STATE_WRITTEN_OFF,
+            (PortfolioStatus::Sold, _) => STATE_SOLD,
         };
         Self {
             principal: stored(loan.principal),
@@ -161,15 +161,15 @@ impl CaseRecord {
 
 /// The case record of a takings loan.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(super) struct TakingsRecord {
-    pub(super) case: CaseRecord,
+pub(super) struct TakingsLoanCaseRecord {
+    pub(super) case: CollectionCaseRecord,
     /// Everything that had been repaid or was overdue at the last month-end.
     pub(super) billed: Money,
 }
 
 /// The month, or the month to date, that is being totalled.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Month {
+pub(super) struct ReportingMonth {
     pub(super) first: Day,
     /// The day after the last one.
     pub(super) as_of: Day,
@@ -179,7 +179,7 @@ pub(super) struct Month {
 
 /// Adds to the totals of one product.
 struct ProductTallyWriter<'a> {
-    tallies: &'a mut Tallies,
+    tallies: &'a mut MonthlyLoanTotals,
     product: ProductId,
 }
 
@@ -193,7 +193,7 @@ impl ProductTallyWriter<'_> {
         }
     }
 
-    fn balances(&mut self, now: &CaseRecord, is_restructured: bool) {
+    fn add_balance_measures(&mut self, now: &CollectionCaseRecord, is_restructured: bool) {
         let measures = [
             (Measure::Outstanding, i32::from(now.state), true),
             (Measure::Restructured, 0, is_restructured),
@@ -208,7 +208,12 @@ impl ProductTallyWriter<'_> {
         }
     }
 
-    fn flows(&mut self, before: &CaseRecord, now: &CaseRecord, loan: &LoanPerformance) {
+    fn add_flow_measures(
+        &mut self,
+        before: &CollectionCaseRecord,
+        now: &CollectionCaseRecord,
+        loan: &LoanPerformance,
+    ) {
         let change = |now: u64, before: u64| i128::from(now).saturating_sub(before.into());
         self.add(now.team, (Measure::Disbursed, 0), 0, change(now.drawn, before.drawn));
         self.add(
@@ -217,7 +222,7 @@ impl ProductTallyWriter<'_> {
             0,
             now.written_off_principal().saturating_sub(before.written_off_principal()),
         );
-        if before.state <= REPAID || now.state <= REPAID {
+        if before.state <= STATE_REPAID || now.state <= STATE_REPAID {
             self.add(now.team, (Measure::Collected, 0), 0, change(now.collected, before.collected));
         }
         // A loan that is repaid early has nothing to collect later, so its remaining instalments count now.
@@ -232,8 +237,8 @@ impl ProductTallyWriter<'_> {
     }
 
     /// Replaces the loan's share of its vintage, which moves with it to another team.
-    fn vintage(&mut self, before: &CaseRecord, now: &CaseRecord) {
-        let share = |record: &CaseRecord| {
+    fn replace_vintage_share(&mut self, before: &CollectionCaseRecord, now: &CollectionCaseRecord) {
+        let share = |record: &CollectionCaseRecord| {
             (record.reported_team, record.vintage, record.drawn, record.written_off_principal())
         };
         if share(before) == share(now) {
@@ -250,16 +255,16 @@ impl ProductTallyWriter<'_> {
     }
 }
 
-impl Month {
+impl ReportingMonth {
     /// Adds a scheduled loan to the month's totals, and returns its record with the figures of this month.
     /// Returns `None` if the loan had left the portfolio before and has not changed since.
-    pub(super) fn measure(
+    pub(super) fn add_scheduled_loan_to_totals(
         &self,
         book: AllLoans<'_>,
         slot: LoanSlot,
-        before: &CaseRecord,
-        tallies: &mut Tallies,
-    ) -> Option<CaseRecord> {
+        before: &CollectionCaseRecord,
+        tallies: &mut MonthlyLoanTotals,
+    ) -> Option<CollectionCaseRecord> {
         let loans = book.loans;
         if before.has_ended() && self.began_at.is_some_and(|began_at| loans.changed_at(slot) <= began_at) {
             return None;
@@ -278,9 +283,9 @@ impl Month {
     pub(super) fn measure_takings(
         &self,
         loan: &TakingsLoan,
-        before: &TakingsRecord,
-        tallies: &mut Tallies,
-    ) -> TakingsRecord {
+        before: &TakingsLoanCaseRecord,
+        tallies: &mut MonthlyLoanTotals,
+    ) -> TakingsLoanCaseRecord {
         let mut performance = takings_performance(loan, self.as_of);
         let mut billed = performance.collected + performance.overdue;
         if performance.holding == PortfolioStatus::WrittenOff {
@@ -288,26 +293,26 @@ impl Month {
         }
         performance.due = billed - before.billed;
         let contribution = ProductTallyWriter { tallies, product: loan.product_id };
-        TakingsRecord { case: self.add(contribution, &performance, &before.case, true), billed }
+        TakingsLoanCaseRecord { case: self.add(contribution, &performance, &before.case, true), billed }
     }
 
     fn add(
         &self,
         mut contribution: ProductTallyWriter<'_>,
         loan: &LoanPerformance,
-        before: &CaseRecord,
+        before: &CollectionCaseRecord,
         has_baseline: bool,
-    ) -> CaseRecord {
+    ) -> CollectionCaseRecord {
         let now = before.with_month_end_state(loan, self);
         if !now.has_left_portfolio() {
-            contribution.balances(&now, loan.is_restructured);
+            contribution.add_balance_measures(&now, loan.is_restructured);
         }
         if has_baseline {
-            contribution.flows(before, &now, loan);
+            contribution.add_flow_measures(before, &now, loan);
         }
         // The first recorded month brings the older loans forward into their vintages.
         if has_baseline || self.began_at.is_none() {
-            contribution.vintage(before, &now);
+            contribution.replace_vintage_share(before, &now);
         }
         now
     }

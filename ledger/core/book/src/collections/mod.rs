@@ -25,10 +25,11 @@ mod retirement;
 mod view;
 
 pub(crate) use lending::AllLoans;
-pub use measures::{BUCKETS, LoanTally, Measure, ROLL_STATES, month_number};
-pub use order::{CollectionAction, CollectionOrder, LABEL_BYTES_MAX, is_valid_label};
+pub use measures::{DAYS_PAST_DUE_BUCKETS, LoanTally, Measure, ROLL_RATE_STATES, month_number};
+pub use order::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 pub(crate) use register::CollectionTables;
-pub use register::{Collections, Promise, PromiseState};
+pub use register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 pub use view::{
-    Case, CasePage, CollectionsView, Figure, GroupBy, ListCursor, LoanFilter, Overdue, WorkOrder,
+    CasePage, CollectionsReportTotal, CollectionsView, GroupBy, ListCursor, LoanCollectionCase, LoanFilter,
+    OverdueLoanSelection, WorkListSortOrder,
 };

@@ -4,9 +4,11 @@
 //! events run between the chunks, so a loan that the pass has not reached is measured just before its first
 //! change. The totals therefore show one point in time, whatever happens during the pass.
 
-use super::lending::{AllLoans, LoanRef};
-use super::measures::{CaseRecord, LoanTally, Month, Tallies, month_number, month_start};
-use super::register::{Collections, MonthEndPass, PromiseState, TotalRecord};
+use super::lending::{AllLoans, LoanLocation};
+use super::measures::{
+    CollectionCaseRecord, LoanTally, MonthlyLoanTotals, ReportingMonth, month_number, month_start,
+};
+use super::register::{CollectionCaseRegister, MonthEndPass, MonthEndTotalRecord, PromiseState};
 use crate::loan::order::LoanId;
 use crate::loan::performance::PortfolioStatus;
 use crate::loan::register::LoanSlot;
@@ -16,16 +18,16 @@ use fen_terms::Day;
 impl MonthEndPass {
     /// Adds a loan to the totals and returns its new record, unless it is already included or is newer than
     /// the month.
-    pub(super) fn measure(
+    pub(super) fn add_loan_to_totals(
         &mut self,
         book: AllLoans<'_>,
         slot: LoanSlot,
-        record: &CaseRecord,
-    ) -> Option<CaseRecord> {
+        record: &CollectionCaseRecord,
+    ) -> Option<CollectionCaseRecord> {
         if record.month == month_number(self.month.first) || book.loans.changed_at(slot) > self.ended_at {
             return None;
         }
-        self.month.measure(book, slot, record, &mut self.tallies)
+        self.month.add_scheduled_loan_to_totals(book, slot, record, &mut self.tallies)
     }
 
     /// Returns the last day of the month.
@@ -34,7 +36,7 @@ impl MonthEndPass {
     }
 }
 
-impl Collections {
+impl CollectionCaseRegister {
     /// Returns the day after the month-end that is being recorded, if there is one.
     pub(crate) fn pending_month_end_as_of(&self) -> Option<Day> {
         self.pass.as_ref().map(|pass| pass.month.as_of)
@@ -52,14 +54,17 @@ impl Collections {
     }
 
     fn record_loan_month_end(&mut self, book: AllLoans<'_>, slot: LoanSlot) {
-        let before = self.record(LoanRef::Scheduled(slot));
-        let Some(now) = self.pass.as_mut().and_then(|pass| pass.measure(book, slot, &before)) else { return };
-        self.store(LoanRef::Scheduled(slot), now);
+        let before = self.record(LoanLocation::Scheduled(slot));
+        let Some(now) = self.pass.as_mut().and_then(|pass| pass.add_loan_to_totals(book, slot, &before))
+        else {
+            return;
+        };
+        self.store(LoanLocation::Scheduled(slot), now);
         self.forget_settled_promises(book.loans.register.record(slot).id, &now);
     }
 
     /// Drops the promises of a loan that has left the portfolio, unless one is still open.
-    fn forget_settled_promises(&mut self, loan_id: LoanId, now: &CaseRecord) {
+    fn forget_settled_promises(&mut self, loan_id: LoanId, now: &CollectionCaseRecord) {
         let last_promise = self.promises.get(&loan_id).and_then(|promises| promises.last());
         if now.has_ended() && last_promise.is_some_and(|promise| promise.state != PromiseState::Open) {
             self.promises.remove(&loan_id);
@@ -85,7 +90,7 @@ impl Collections {
             }
             let Some(as_of) = self.next_month.filter(|next| *next <= day) else { return true };
             let first = as_of.plus_months(-1).unwrap_or(Day::MIN);
-            let month = Month { first, as_of, began_at: self.last_ended_at };
+            let month = ReportingMonth { first, as_of, began_at: self.last_ended_at };
             let tallies = self.measure_takings(book, &month);
             self.pass = Some(MonthEndPass { month, ended_at: now, next_slot: 0, tallies });
             (self.next_month, self.last_ended_at) = (as_of.plus_months(1), Some(now));
@@ -93,9 +98,9 @@ impl Collections {
     }
 
     /// Returns the totals of the takings loans. Any sale changes them, so they are all measured at once.
-    fn measure_takings(&mut self, book: AllLoans<'_>, month: &Month) -> Tallies {
-        let mut tallies = Tallies::new();
-        for key in book.takings() {
+    fn measure_takings(&mut self, book: AllLoans<'_>, month: &ReportingMonth) -> MonthlyLoanTotals {
+        let mut tallies = MonthlyLoanTotals::new();
+        for key in book.served_takings_loans() {
             let (loan, record) = (book.microfinance.loan(key), self.takings.entry(key).or_default());
             *record = month.measure_takings(loan, record, &mut tallies);
             let now = record.case;
@@ -123,7 +128,7 @@ impl Collections {
         for ((product, team, measure, detail), tally) in pass.tallies {
             if tally != LoanTally::default() {
                 let (LoanTally { loans, amount }, measure, reserved) = (tally, measure.number(), [0; 12]);
-                self.totals.push(TotalRecord {
+                self.totals.push(MonthEndTotalRecord {
                     product,
                     amount,
                     loans,

@@ -1,6 +1,6 @@
 //! The operations of collections and their log encoding.
 
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::order::LoanId;
 use crate::quantity::Amount;
 use fen_terms::Day;
@@ -9,20 +9,20 @@ use fen_terms::Day;
 pub const LABEL_BYTES_MAX: usize = 64;
 
 // The tags of the actions in the log.
-const ASSIGN: u8 = 1;
-const PROMISE: u8 = 2;
-const REMIND: u8 = 3;
+const TAG_ASSIGN_CASE: u8 = 1;
+const TAG_PROMISE_TO_PAY: u8 = 2;
+const TAG_RECORD_REMINDER: u8 = 3;
 
 /// An operation on the collection case of a loan.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct CollectionOrder {
+pub struct CollectionCaseOperation {
     /// The loan, which must belong to the operation's account.
     pub loan_id: LoanId,
     /// The action to perform.
     pub act: CollectionAction,
 }
 
-/// The action of a [`CollectionOrder`].
+/// The action of a [`CollectionCaseOperation`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CollectionAction {
     /// Sets who is responsible for the loan. `None` keeps a value, and an empty text removes it.
@@ -50,48 +50,48 @@ pub fn is_valid_label(label: &str) -> bool {
     label.len() <= LABEL_BYTES_MAX && label.trim() == label && !label.chars().any(char::is_control)
 }
 
-impl Writer {
+impl FieldWriter {
     pub(super) fn collection_label(&mut self, label: &str) {
         self.list(label.as_bytes(), |writer, byte| writer.u8(*byte));
     }
 
-    pub(crate) fn collection_order(&mut self, order: &CollectionOrder) {
+    pub(crate) fn collection_order(&mut self, order: &CollectionCaseOperation) {
         self.u128(order.loan_id);
         match &order.act {
             CollectionAction::Assign { officer, branch } => {
-                self.u8(ASSIGN);
+                self.u8(TAG_ASSIGN_CASE);
                 self.optional(officer.as_deref(), Self::collection_label);
                 self.optional(branch.as_deref(), Self::collection_label);
             }
             CollectionAction::Promise { id, amount, due_on } => {
-                self.u8(PROMISE);
+                self.u8(TAG_PROMISE_TO_PAY);
                 self.u128(*id);
                 self.amount(*amount);
                 self.day(*due_on);
             }
-            CollectionAction::Remind => self.u8(REMIND),
+            CollectionAction::Remind => self.u8(TAG_RECORD_REMINDER),
         }
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(super) fn collection_label(&mut self) -> Option<String> {
         String::from_utf8(self.list(LABEL_BYTES_MAX, Self::u8)?).ok()
     }
 
-    pub(crate) fn collection_order(&mut self) -> Option<CollectionOrder> {
+    pub(crate) fn collection_order(&mut self) -> Option<CollectionCaseOperation> {
         let loan_id = self.u128()?;
         let act = match self.u8()? {
-            ASSIGN => CollectionAction::Assign {
+            TAG_ASSIGN_CASE => CollectionAction::Assign {
                 officer: self.optional(Self::collection_label)?,
                 branch: self.optional(Self::collection_label)?,
             },
-            PROMISE => {
+            TAG_PROMISE_TO_PAY => {
                 CollectionAction::Promise { id: self.u128()?, amount: self.amount()?, due_on: self.day()? }
             }
-            REMIND => CollectionAction::Remind,
+            TAG_RECORD_REMINDER => CollectionAction::Remind,
             _ => return None,
         };
-        Some(CollectionOrder { loan_id, act })
+        Some(CollectionCaseOperation { loan_id, act })
     }
 }

@@ -1,17 +1,19 @@
 //! The state of collections and its checkpoint form. Case records and monthly totals are paged, so that a
 //! checkpoint copies only what changed. A book that uses none of this stores and hashes nothing.
 
-use super::lending::{AllLoans, LoanRef};
-use super::measures::{CaseRecord, LoanTally, Measure, Month, TakingsRecord, Tallies};
-use super::order::{CollectionAction, CollectionOrder, is_valid_label};
+use super::lending::{AllLoans, LoanLocation};
+use super::measures::{
+    CollectionCaseRecord, LoanTally, Measure, MonthlyLoanTotals, ReportingMonth, TakingsLoanCaseRecord,
+};
+use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::behaviour::Behaviour;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::register::{LoanSlot, to_usize};
 use crate::microfinance::register::TakingsLoanKey;
-use crate::pages::{PageCopy, PagedTable, Tiered, TieredTable, per_page};
+use crate::pages::{AnyTieredTable, PageCopy, PagedTable, TieredTable, per_page};
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
@@ -20,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of promises that a loan keeps. The change feed has the older ones.
-const PROMISES_MAX: usize = 12;
+const PROMISES_PER_LOAN_MAX: usize = 12;
 
 /// How far ahead a promise may be due, in days.
 const PROMISE_DAYS_MAX: i32 = 366;
@@ -44,7 +46,7 @@ named! {
 
 /// A borrower's promise to pay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Promise {
+pub struct PromiseToPay {
     /// The idempotency key.
     pub id: u128,
     /// The business date on which it was recorded.
@@ -61,7 +63,7 @@ pub struct Promise {
     pub(super) paid_before: Money,
 }
 
-impl Promise {
+impl PromiseToPay {
     /// Updates the amount paid, from everything that the borrower has paid on the loan.
     pub(super) fn count_payments(&mut self, paid_in_total: Money) {
         self.paid = (paid_in_total - self.paid_before).or_zero();
@@ -71,7 +73,7 @@ impl Promise {
 /// One total of a recorded month.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(super) struct TotalRecord {
+pub(super) struct MonthEndTotalRecord {
     pub(super) product: u128,
     pub(super) amount: i128,
     pub(super) loans: i64,
@@ -83,36 +85,36 @@ pub(super) struct TotalRecord {
     pub(super) reserved: [u8; 12],
 }
 
-type CaseTable = TieredTable<CaseRecord, { per_page::<CaseRecord>() }>;
-type TotalTable = PagedTable<TotalRecord, { per_page::<TotalRecord>() }>;
+type CollectionCaseTable = TieredTable<CollectionCaseRecord, { per_page::<CollectionCaseRecord>() }>;
+type MonthEndTotalTable = PagedTable<MonthEndTotalRecord, { per_page::<MonthEndTotalRecord>() }>;
 
 /// A month-end that is being recorded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct MonthEndPass {
-    pub(super) month: Month,
+    pub(super) month: ReportingMonth,
     /// When the month ended. Later events belong to the next month.
     pub(super) ended_at: Timestamp,
     /// The first loan that the pass has not reached.
     pub(super) next_slot: LoanSlot,
-    pub(super) tallies: Tallies,
+    pub(super) tallies: MonthlyLoanTotals,
 }
 
 /// The collection cases and recorded month-ends of a book.
 #[derive(Default)]
-pub struct Collections {
+pub struct CollectionCaseRegister {
     /// The case records, by loan slot. The table may be shorter than the loan register.
-    pub(super) records: CaseTable,
+    pub(super) records: CollectionCaseTable,
     /// The case records of takings loans, by location.
-    pub(super) takings: BTreeMap<TakingsLoanKey, TakingsRecord>,
+    pub(super) takings: BTreeMap<TakingsLoanKey, TakingsLoanCaseRecord>,
     /// The totals of the recorded months, oldest first.
-    pub(super) totals: TotalTable,
+    pub(super) totals: MonthEndTotalTable,
     /// The number of totals that were inherited in a shard split. The parent reports them.
     pub(super) inherited_totals: usize,
     /// The combinations of officer and branch. A team's number is its index plus one.
     teams: Vec<(String, String)>,
     team_numbers: BTreeMap<(String, String), u16>,
     /// Each loan's promises, oldest first. Only the last can be open.
-    pub(super) promises: BTreeMap<LoanId, Vec<Promise>>,
+    pub(super) promises: BTreeMap<LoanId, Vec<PromiseToPay>>,
     /// The open promises by due date. Derived from `promises`.
     pub(super) open_promises: BTreeSet<(Day, LoanId)>,
     /// The day after the next month-end to record.
@@ -122,16 +124,16 @@ pub struct Collections {
     pub(super) pass: Option<MonthEndPass>,
 }
 
-/// The pages of a checkpoint that hold [`Collections`].
+/// The pages of a checkpoint that hold [`CollectionCaseRegister`].
 #[derive(Default)]
 pub(crate) struct CollectionTables {
     bytes: Vec<u8>,
-    records: CaseTable,
-    totals: TotalTable,
+    records: CollectionCaseTable,
+    totals: MonthEndTotalTable,
 }
 
 impl CollectionTables {
-    pub(crate) fn tiered_table(&mut self) -> (Table, &mut dyn Tiered) {
+    pub(crate) fn tiered_table(&mut self) -> (Table, &mut dyn AnyTieredTable) {
         (Table::CollectionCases, &mut self.records)
     }
 
@@ -146,33 +148,35 @@ impl CollectionTables {
     }
 }
 
-impl Collections {
+impl CollectionCaseRegister {
     /// Returns the case record of a loan.
     #[inline]
-    pub(super) fn record(&self, loan: LoanRef) -> CaseRecord {
+    pub(super) fn record(&self, loan: LoanLocation) -> CollectionCaseRecord {
         match loan {
-            LoanRef::Scheduled(slot) if to_usize(slot) < self.records.len() => {
+            LoanLocation::Scheduled(slot) if to_usize(slot) < self.records.len() => {
                 self.records.read(to_usize(slot))
             }
-            LoanRef::Scheduled(_) => CaseRecord::default(),
-            LoanRef::Takings(key) => self.takings.get(&key).map(|record| record.case).unwrap_or_default(),
+            LoanLocation::Scheduled(_) => CollectionCaseRecord::default(),
+            LoanLocation::Takings(key) => {
+                self.takings.get(&key).map(|record| record.case).unwrap_or_default()
+            }
         }
     }
 
-    pub(super) fn store(&mut self, loan: LoanRef, record: CaseRecord) {
+    pub(super) fn store(&mut self, loan: LoanLocation, record: CollectionCaseRecord) {
         match loan {
-            LoanRef::Scheduled(slot) => {
+            LoanLocation::Scheduled(slot) => {
                 while self.records.len() <= to_usize(slot) {
-                    self.records.push(CaseRecord::default());
+                    self.records.push(CollectionCaseRecord::default());
                 }
                 *self.records.get_mut(to_usize(slot)) = record;
             }
-            LoanRef::Takings(key) => self.takings.entry(key).or_default().case = record,
+            LoanLocation::Takings(key) => self.takings.entry(key).or_default().case = record,
         }
     }
 
     /// Returns a team's officer and branch.
-    pub(super) fn team(&self, number: u16) -> (&str, &str) {
+    pub(super) fn officer_and_branch(&self, number: u16) -> (&str, &str) {
         let team = usize::from(number).checked_sub(1).and_then(|index| self.teams.get(index));
         team.map_or(("", ""), |(officer, branch)| (officer.as_str(), branch.as_str()))
     }
@@ -183,7 +187,7 @@ impl Collections {
     }
 
     /// Returns a team's number, and adds the team if it is new. Returns `None` if there are too many.
-    fn intern(&mut self, team: (String, String)) -> Option<u16> {
+    fn intern_team(&mut self, team: (String, String)) -> Option<u16> {
         if team.0.is_empty() && team.1.is_empty() {
             return Some(0);
         }
@@ -201,7 +205,7 @@ impl Collections {
         &mut self,
         book: AllLoans<'_>,
         account_id: AccountId,
-        order: &CollectionOrder,
+        order: &CollectionCaseOperation,
     ) -> Status {
         let Some(account) = book.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let Some(loan) = book.find(order.loan_id).filter(|loan| book.account(*loan) == account) else {
@@ -210,7 +214,7 @@ impl Collections {
         let (mut record, today) = (self.record(loan), book.loans.today());
         match &order.act {
             CollectionAction::Assign { officer, branch } => {
-                let current = self.team(record.team);
+                let current = self.officer_and_branch(record.team);
                 let team = (officer.as_deref().unwrap_or(current.0), branch.as_deref().unwrap_or(current.1));
                 if !is_valid_label(team.0) || !is_valid_label(team.1) {
                     return Status::OfficerOrBranchIsInvalid;
@@ -219,11 +223,11 @@ impl Collections {
                     return Status::Exists;
                 }
                 let team = (team.0.to_owned(), team.1.to_owned());
-                let Some(number) = self.intern(team) else { return Status::TooManyOfficers };
+                let Some(number) = self.intern_team(team) else { return Status::TooManyOfficers };
                 record.team = number;
             }
             CollectionAction::Promise { id, amount, due_on } => {
-                return self.promise(book, loan, (*id, *amount, *due_on));
+                return self.record_promise_to_pay(book, loan, (*id, *amount, *due_on));
             }
             CollectionAction::Remind => {
                 if record.reminders > 0 && record.reminded_on == today.number() {
@@ -240,10 +244,10 @@ impl Collections {
         Status::Created
     }
 
-    fn promise(
+    fn record_promise_to_pay(
         &mut self,
         book: AllLoans<'_>,
-        loan: LoanRef,
+        loan: LoanLocation,
         (id, amount, due_on): (u128, Amount, Day),
     ) -> Status {
         let ((loan_id, _), today) = (book.id_and_principal(loan), book.loans.today());
@@ -269,18 +273,26 @@ impl Collections {
             open.state = if open.paid >= open.amount { PromiseState::Kept } else { PromiseState::Replaced };
             self.open_promises.remove(&(open.due_on, loan_id));
         }
-        if promises.len() == PROMISES_MAX {
+        if promises.len() == PROMISES_PER_LOAN_MAX {
             promises.remove(0);
         }
         let (paid, state) = (Money::ZERO, PromiseState::Open);
-        promises.push(Promise { id, made_on: today, due_on, amount, paid, state, paid_before: loan.paid });
+        promises.push(PromiseToPay {
+            id,
+            made_on: today,
+            due_on,
+            amount,
+            paid,
+            state,
+            paid_before: loan.paid,
+        });
         self.open_promises.insert((due_on, loan_id));
         Status::Created
     }
 
     /// Drops the promises of the scheduled loans that have left in a split. The totals so far cannot be
     /// divided, so they stay with the parent.
-    pub(crate) fn split(&mut self, book: AllLoans<'_>, is_parent: bool) {
+    pub(crate) fn drop_promises_of_moved_loans(&mut self, book: AllLoans<'_>, is_parent: bool) {
         let is_kept = |id: &LoanId| book.loans.holds(*id) || book.microfinance.by_id.contains_key(id);
         self.promises.retain(|loan_id, _| is_kept(loan_id));
         self.open_promises.retain(|(_, loan_id)| is_kept(loan_id));
@@ -311,7 +323,7 @@ impl Collections {
     /// Passes the complete state to a callback as bytes. Equal books produce equal bytes on every replica.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
-        self.records.feed(first_hashed_page(Behaviour::NEWEST), sink);
+        self.records.visit_content_bytes(first_hashed_page(Behaviour::NEWEST), sink);
         self.totals.values().for_each(|total| sink(total.as_bytes()));
     }
 
@@ -324,7 +336,7 @@ impl Collections {
         {
             return Vec::new();
         }
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         writer.u8(FORMAT_VERSION);
         for count in [self.records.len(), self.totals.len(), self.inherited_totals] {
             writer.u64(u64::try_from(count).unwrap_or(u64::MAX));
@@ -337,10 +349,10 @@ impl Collections {
             writer.u128(*loan_id);
             writer.list(promises, write_promise);
         });
-        writer.map(&self.takings, write_takings);
-        writer.optional(self.next_month, Writer::day);
-        writer.optional(self.last_ended_at.map(Timestamp::get), Writer::u64);
-        writer.optional(self.pass.as_ref(), write_pass);
+        writer.map(&self.takings, write_takings_case_record);
+        writer.optional(self.next_month, FieldWriter::day);
+        writer.optional(self.last_ended_at.map(Timestamp::get), FieldWriter::u64);
+        writer.optional(self.pass.as_ref(), write_month_end_pass);
         writer.bytes
     }
 
@@ -351,7 +363,7 @@ impl Collections {
 
     fn read(tables: CollectionTables) -> Option<Self> {
         let CollectionTables { bytes, mut records, mut totals } = tables;
-        let mut reader = Reader::new(&bytes);
+        let mut reader = FieldReader::new(&bytes);
         if reader.has_only_zeros() {
             return (records.restore_len(0) && totals.restore_len(0)).then(Self::default);
         }
@@ -362,16 +374,16 @@ impl Collections {
             Some((reader.collection_label()?, reader.collection_label()?))
         })?;
         let promises =
-            reader.map(|reader| Some((reader.u128()?, reader.list(PROMISES_MAX, read_promise)?)))?;
+            reader.map(|reader| Some((reader.u128()?, reader.list(PROMISES_PER_LOAN_MAX, read_promise)?)))?;
         let open_promises = promises.iter().filter_map(|(loan_id, promises)| {
             let open = promises.last().filter(|last| last.state == PromiseState::Open)?;
             Some((open.due_on, *loan_id))
         });
         let open_promises = open_promises.collect();
-        let takings = reader.map(read_takings)?;
-        let next_month = reader.optional(Reader::day)?;
-        let last_ended_at = reader.optional(Reader::u64)?.map(Timestamp::new);
-        let pass = reader.optional(read_pass)?;
+        let takings = reader.map(read_takings_case_record)?;
+        let next_month = reader.optional(FieldReader::day)?;
+        let last_ended_at = reader.optional(FieldReader::u64)?.map(Timestamp::new);
+        let pass = reader.optional(read_month_end_pass)?;
         let is_complete =
             reader.has_only_zeros() && records.restore_len(record_count) && totals.restore_len(total_count);
         let team_numbers = teams.iter().cloned().zip(1..=u16::MAX).collect();
@@ -391,7 +403,7 @@ impl Collections {
     }
 }
 
-fn write_promise(writer: &mut Writer, promise: &Promise) {
+fn write_promise(writer: &mut FieldWriter, promise: &PromiseToPay) {
     writer.u128(promise.id);
     writer.day(promise.made_on);
     writer.day(promise.due_on);
@@ -401,31 +413,37 @@ fn write_promise(writer: &mut Writer, promise: &Promise) {
     writer.u8(promise.state.number());
 }
 
-fn read_promise(reader: &mut Reader<'_>) -> Option<Promise> {
+fn read_promise(reader: &mut FieldReader<'_>) -> Option<PromiseToPay> {
     let (id, made_on, due_on) = (reader.u128()?, reader.day()?, reader.day()?);
     let mut money = || reader.u128().map(|bits| Money::new(bits.cast_signed()));
     let (amount, paid, paid_before) = (money()?, money()?, money()?);
     let state = PromiseState::from_number(reader.u8()?)?;
-    Some(Promise { id, made_on, due_on, amount, paid, state, paid_before })
+    Some(PromiseToPay { id, made_on, due_on, amount, paid, state, paid_before })
 }
 
-fn write_takings(writer: &mut Writer, ((account, index), record): (&TakingsLoanKey, &TakingsRecord)) {
+fn write_takings_case_record(
+    writer: &mut FieldWriter,
+    ((account, index), record): (&TakingsLoanKey, &TakingsLoanCaseRecord),
+) {
     writer.u32(account.get());
     writer.u32(u32::try_from(*index).unwrap_or(u32::MAX));
     writer.list(record.case.as_bytes(), |writer, byte| writer.u8(*byte));
     writer.u128(record.billed.get().cast_unsigned());
 }
 
-fn read_takings(reader: &mut Reader<'_>) -> Option<(TakingsLoanKey, TakingsRecord)> {
+fn read_takings_case_record(reader: &mut FieldReader<'_>) -> Option<(TakingsLoanKey, TakingsLoanCaseRecord)> {
     let key = (AccountSlot::new(reader.u32()?), usize::try_from(reader.u32()?).ok()?);
-    let case = CaseRecord::read_from_bytes(&reader.list(size_of::<CaseRecord>(), Reader::u8)?).ok()?;
-    Some((key, TakingsRecord { case, billed: Money::new(reader.u128()?.cast_signed()) }))
+    let case = CollectionCaseRecord::read_from_bytes(
+        &reader.list(size_of::<CollectionCaseRecord>(), FieldReader::u8)?,
+    )
+    .ok()?;
+    Some((key, TakingsLoanCaseRecord { case, billed: Money::new(reader.u128()?.cast_signed()) }))
 }
 
-fn write_pass(writer: &mut Writer, pass: &MonthEndPass) {
+fn write_month_end_pass(writer: &mut FieldWriter, pass: &MonthEndPass) {
     writer.day(pass.month.first);
     writer.day(pass.month.as_of);
-    writer.optional(pass.month.began_at.map(Timestamp::get), Writer::u64);
+    writer.optional(pass.month.began_at.map(Timestamp::get), FieldWriter::u64);
     writer.u64(pass.ended_at.get());
     writer.u32(pass.next_slot);
     writer.map(&pass.tallies, |writer, ((product, team, measure, detail), tally)| {
@@ -438,9 +456,10 @@ fn write_pass(writer: &mut Writer, pass: &MonthEndPass) {
     });
 }
 
-fn read_pass(reader: &mut Reader<'_>) -> Option<MonthEndPass> {
+fn read_month_end_pass(reader: &mut FieldReader<'_>) -> Option<MonthEndPass> {
     let (first, as_of) = (reader.day()?, reader.day()?);
-    let month = Month { first, as_of, began_at: reader.optional(Reader::u64)?.map(Timestamp::new) };
+    let month =
+        ReportingMonth { first, as_of, began_at: reader.optional(FieldReader::u64)?.map(Timestamp::new) };
     let (ended_at, next_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
     let tallies = reader.map(|reader| {
         let key = (reader.u128()?, reader.u16()?, Measure::from_number(reader.u16()?)?, reader.i32()?);

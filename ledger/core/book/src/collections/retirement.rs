@@ -2,19 +2,19 @@
 //! [`retirement`](crate::retirement).
 //!
 //! **Invariants.** A case record leaves memory only if its loan has left the portfolio, and a loan only if it has
-//! not changed since [`Collections::recorded_through`]. So [`Collections::next_to_measure`] returns the same loan
+//! not changed since [`CollectionCaseRegister::recorded_through`]. So [`CollectionCaseRegister::next_to_measure`] returns the same loan
 //! whatever is retired.
 
-use super::lending::LoanRef;
-use super::register::Collections;
+use super::lending::LoanLocation;
+use super::register::CollectionCaseRegister;
 use crate::loan::loans::Loans;
 use crate::loan::register::{LoanSlot, to_usize};
-use crate::pages::Tiered;
+use crate::pages::AnyTieredTable;
 use crate::quantity::Timestamp;
 use crate::tables::Table;
 
-impl Collections {
-    pub(crate) fn tiered_table(&mut self) -> (Table, &mut dyn Tiered) {
+impl CollectionCaseRegister {
+    pub(crate) fn tiered_table(&mut self) -> (Table, &mut dyn AnyTieredTable) {
         (Table::CollectionCases, &mut self.records)
     }
 
@@ -41,14 +41,14 @@ impl Collections {
             }
             let slot = LoanSlot::try_from(index).ok().filter(|_| index < records.len())?;
             let has_changed = |began_at| records.is_resident(index) && loans.changed_at(slot) > began_at;
-            if !self.record(LoanRef::Scheduled(slot)).has_ended() || began_at.is_some_and(has_changed) {
+            if !self.record(LoanLocation::Scheduled(slot)).has_ended() || began_at.is_some_and(has_changed) {
                 return Some(slot);
             }
             index = index.saturating_add(1);
         }
     }
 
-    /// Iterates over the served loans that [`Collections::next_to_measure`] returns.
+    /// Iterates over the served loans that [`CollectionCaseRegister::next_to_measure`] returns.
     pub(super) fn slots_to_measure(
         &self,
         loans: &Loans,
@@ -63,7 +63,9 @@ impl Collections {
     pub(crate) fn retire_cases(&mut self, loans: &Loans, from: usize) -> Option<usize> {
         let records = &loans.register.records;
         let page = self.records.next_resident_page(from, records.indexed)?;
-        let slots = self.records.select(page, &|slot, case| case.has_ended() && !records.is_resident(slot));
+        let slots = self
+            .records
+            .select_cold_slots(page, &|slot, case| case.has_ended() && !records.is_resident(slot));
         self.records.evict(&slots);
         Some(page.saturating_add(1))
     }

@@ -3,9 +3,9 @@
 //! A list is one scan of the loan records that keeps only the best candidates for the page. Amounts that need
 //! a schedule are calculated for that page alone.
 
-use super::lending::{AllLoans, LoanRef, OpenLoan};
-use super::measures::{LoanTally, Measure, Month, Tallies, month_start};
-use super::register::{Collections, Promise, PromiseState};
+use super::lending::{AllLoans, LoanLocation, OpenLoan};
+use super::measures::{LoanTally, Measure, MonthlyLoanTotals, ReportingMonth, month_start};
+use super::register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::performance::PortfolioStatus;
@@ -29,7 +29,7 @@ pub struct LoanFilter {
 
 /// The order of a work list.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub enum WorkOrder {
+pub enum WorkListSortOrder {
     /// Most days past due first.
     #[default]
     DaysPastDue,
@@ -37,7 +37,7 @@ pub enum WorkOrder {
     Amount,
 }
 
-impl WorkOrder {
+impl WorkListSortOrder {
     /// All variants.
     pub const ALL: [Self; 2] = [Self::DaysPastDue, Self::Amount];
 
@@ -117,7 +117,7 @@ impl FromStr for ListCursor {
 
 /// The overdue loans that a work list includes, and their order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Overdue {
+pub struct OverdueLoanSelection {
     /// The minimum days past due. A loan that is not past due is never included.
     pub days_min: u32,
     /// The maximum days past due.
@@ -125,12 +125,12 @@ pub struct Overdue {
     /// The minimum outstanding principal, in minor units.
     pub amount_min: u64,
     /// The order.
-    pub sort: WorkOrder,
+    pub sort: WorkListSortOrder,
 }
 
 /// A loan as a collector sees it, as of the business date.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Case {
+pub struct LoanCollectionCase {
     /// The loan.
     pub loan_id: LoanId,
     /// The borrower's account.
@@ -158,7 +158,7 @@ pub struct Case {
     /// The number of reminders.
     pub reminders: u32,
     /// The most recent promises to pay, oldest first.
-    pub promises: Vec<Promise>,
+    pub promises: Vec<PromiseToPay>,
 }
 
 /// One page of a list.
@@ -167,14 +167,14 @@ pub struct CasePage {
     /// The number of loans on all pages.
     pub total: u64,
     /// The loans on this page.
-    pub cases: Vec<Case>,
+    pub cases: Vec<LoanCollectionCase>,
     /// The cursor of the next page, unless this is the last.
     pub next: Option<ListCursor>,
 }
 
 /// One total of a report.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Figure {
+pub struct CollectionsReportTotal {
     /// The currency.
     pub ledger: LedgerCode,
     /// The product's id, the officer or the branch. Empty for no breakdown and for unassigned loans.
@@ -192,7 +192,7 @@ pub struct Figure {
 /// Read access to the collections of a book.
 #[derive(Clone, Copy)]
 pub struct CollectionsView<'a> {
-    pub(crate) register: &'a Collections,
+    pub(crate) register: &'a CollectionCaseRegister,
     pub(crate) book: AllLoans<'a>,
 }
 
@@ -215,13 +215,13 @@ impl ScanFilter<'_> {
 
 impl<'a> CollectionsView<'a> {
     /// Returns the state, for a digest.
-    pub fn register(self) -> &'a Collections {
+    pub fn register(self) -> &'a CollectionCaseRegister {
         self.register
     }
 
-    fn select(self, filter: &LoanFilter) -> ScanFilter<'_> {
+    fn prepare_scan_filter(self, filter: &LoanFilter) -> ScanFilter<'_> {
         let is_selected = |team: u16| {
-            let (officer, branch) = self.register.team(team);
+            let (officer, branch) = self.register.officer_and_branch(team);
             filter.officer.as_deref().is_none_or(|wanted| wanted == officer)
                 && filter.branch.as_deref().is_none_or(|wanted| wanted == branch)
         };
@@ -233,26 +233,26 @@ impl<'a> CollectionsView<'a> {
     }
 
     #[inline]
-    fn is_selected(self, selection: &ScanFilter<'_>, loan: LoanRef) -> bool {
+    fn is_selected(self, selection: &ScanFilter<'_>, loan: LoanLocation) -> bool {
         (selection.product_ids.is_none() || selection.has_product(self.book.product(loan)))
             && (selection.teams.is_none() || selection.has_team(self.register.record(loan).team))
     }
 
     /// Returns the case of a loan, if the loan exists.
-    pub fn case(self, loan_id: LoanId) -> Option<Case> {
+    pub fn case(self, loan_id: LoanId) -> Option<LoanCollectionCase> {
         self.case_at(self.book.find(loan_id)?)
     }
 
-    fn case_at(self, found: LoanRef) -> Option<Case> {
+    fn case_at(self, found: LoanLocation) -> Option<LoanCollectionCase> {
         let (today, (loan_id, _)) = (self.book.loans.today(), self.book.id_and_principal(found));
         let (loan, record) = (self.book.performance(found)?, self.register.record(found));
-        let (officer, branch) = self.register.team(record.team);
+        let (officer, branch) = self.register.officer_and_branch(record.team);
         let product_id = self.book.product(found);
         let mut promises = self.register.promises.get(&loan_id).cloned().unwrap_or_default();
         if let Some(open) = promises.last_mut().filter(|last| last.state == PromiseState::Open) {
             open.count_payments(loan.paid);
         }
-        Some(Case {
+        Some(LoanCollectionCase {
             loan_id,
             account_id: self.book.accounts.get(self.book.account(found)).id,
             product_id,
@@ -274,7 +274,7 @@ impl<'a> CollectionsView<'a> {
     pub fn work_list(
         self,
         filter: &LoanFilter,
-        overdue: Overdue,
+        overdue: OverdueLoanSelection,
         (after, limit): (Option<ListCursor>, usize),
     ) -> CasePage {
         let today = self.book.loans.today();
@@ -284,15 +284,15 @@ impl<'a> CollectionsView<'a> {
             let is_listed = days.contains(&i64::from(since.days_until(today)))
                 && principal.get() >= i128::from(overdue.amount_min);
             is_listed.then(|| match overdue.sort {
-                WorkOrder::DaysPastDue => ListCursor::by_date(since, id),
-                WorkOrder::Amount => ListCursor::by_amount(principal.get(), id),
+                WorkListSortOrder::DaysPastDue => ListCursor::by_date(since, id),
+                WorkListSortOrder::Amount => ListCursor::by_amount(principal.get(), id),
             })
         })
     }
 
     /// Returns up to `limit` loans that follow a cursor and have an instalment due on the business date or
     /// within `days` after it, earliest first.
-    pub fn dues(
+    pub fn list_loans_falling_due(
         self,
         filter: &LoanFilter,
         days: u32,
@@ -303,7 +303,7 @@ impl<'a> CollectionsView<'a> {
         self.page(filter, (after, limit), |loan| {
             let mut due_on = loan.first_unpaid_on;
             // A takings loan's sales may already have covered its next minimum.
-            if due_on < today || matches!(loan.at, LoanRef::Takings(_)) {
+            if due_on < today || matches!(loan.at, LoanLocation::Takings(_)) {
                 due_on = self.book.performance(loan.at)?.next_due.filter(|(_, due)| due.is_positive())?.0;
             }
             (due_on <= last).then(|| ListCursor::by_date(due_on, loan.id))
@@ -316,10 +316,10 @@ impl<'a> CollectionsView<'a> {
         (after, limit): (Option<ListCursor>, usize),
         position: impl Fn(OpenLoan) -> Option<ListCursor>,
     ) -> CasePage {
-        let selection = self.select(filter);
+        let selection = self.prepare_scan_filter(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
         // Whenever the candidates fill two pages, the worse half is dropped and its best becomes the bound.
-        let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanRef)>::new(), None::<ListCursor>);
+        let (mut candidates, mut bound) = (Vec::<(ListCursor, LoanLocation)>::new(), None::<ListCursor>);
         self.book.for_each_open(|open| {
             let loan = open.at;
             let Some(cursor) = self.is_selected(&selection, loan).then(|| position(open)).flatten() else {
@@ -349,13 +349,13 @@ impl<'a> CollectionsView<'a> {
 
     /// Returns the totals of the month-ends from `first` to `last`, and of the current month to date if
     /// `with_current` is set, ordered by currency, group and month. Only the current month reads loans.
-    pub fn figures(
+    pub fn monthly_report_totals(
         self,
         (filter, by): (&LoanFilter, GroupBy),
         (first, last): (Day, Day),
         with_current: bool,
-    ) -> Vec<Figure> {
-        let selection = self.select(filter);
+    ) -> Vec<CollectionsReportTotal> {
+        let selection = self.prepare_scan_filter(filter);
         let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), LoanTally> = BTreeMap::new();
         let mut add =
             |month_end: Day, (product, team, measure, detail): (ProductId, u16, Measure, i32), tally| {
@@ -364,8 +364,8 @@ impl<'a> CollectionsView<'a> {
                 let group = match by {
                     GroupBy::Total => String::new(),
                     GroupBy::Product => product.to_string(),
-                    GroupBy::Officer => self.register.team(team).0.to_owned(),
-                    GroupBy::Branch => self.register.team(team).1.to_owned(),
+                    GroupBy::Officer => self.register.officer_and_branch(team).0.to_owned(),
+                    GroupBy::Branch => self.register.officer_and_branch(team).1.to_owned(),
                 };
                 sums.entry((terms.ledger, group, month_end, measure, detail)).or_default().add(tally);
             };
@@ -388,7 +388,7 @@ impl<'a> CollectionsView<'a> {
             add(Day::MAX, key, tally);
         }
         let sums = sums.into_iter().filter(|(_, tally)| *tally != LoanTally::default());
-        sums.map(|((ledger, group, day, measure, detail), tally)| Figure {
+        sums.map(|((ledger, group, day, measure, detail), tally)| CollectionsReportTotal {
             ledger,
             group,
             month_end: Some(day).filter(|day| *day != Day::MAX),
@@ -405,30 +405,34 @@ impl<'a> CollectionsView<'a> {
         self,
         selection: &ScanFilter<'_>,
         with_current: bool,
-    ) -> (Option<(Day, Tallies)>, Tallies) {
-        let (book, today, mut current) = (self.book, self.book.loans.today(), Tallies::new());
+    ) -> (Option<(Day, MonthlyLoanTotals)>, MonthlyLoanTotals) {
+        let (book, today, mut current) = (self.book, self.book.loans.today(), MonthlyLoanTotals::new());
         let (mut pass, mut measured) = (self.register.pass.clone(), BTreeMap::new());
         if let Some(pass) = &mut pass {
             let (slots, first) =
                 (self.register.slots_to_measure(book.loans, pass.month.began_at), pass.next_slot);
             for slot in slots.filter(|slot| *slot >= first) {
-                let loan = LoanRef::Scheduled(slot);
+                let loan = LoanLocation::Scheduled(slot);
                 if self.is_selected(selection, loan) {
-                    measured
-                        .extend(pass.measure(book, slot, &self.register.record(loan)).map(|now| (slot, now)));
+                    measured.extend(
+                        pass.add_loan_to_totals(book, slot, &self.register.record(loan))
+                            .map(|now| (slot, now)),
+                    );
                 }
             }
         }
-        let month = Month { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
-        let scheduled = self.register.slots_to_measure(book.loans, month.began_at).map(LoanRef::Scheduled);
-        let loans = scheduled.chain(book.takings().map(LoanRef::Takings));
+        let month =
+            ReportingMonth { first: month_start(today), as_of: today, began_at: self.register.last_ended_at };
+        let scheduled =
+            self.register.slots_to_measure(book.loans, month.began_at).map(LoanLocation::Scheduled);
+        let loans = scheduled.chain(book.served_takings_loans().map(LoanLocation::Takings));
         for loan in loans.take_while(|_| with_current).filter(|loan| self.is_selected(selection, *loan)) {
             match loan {
-                LoanRef::Scheduled(slot) => {
+                LoanLocation::Scheduled(slot) => {
                     let before = measured.get(&slot).copied().unwrap_or_else(|| self.register.record(loan));
-                    month.measure(book, slot, &before, &mut current);
+                    month.add_scheduled_loan_to_totals(book, slot, &before, &mut current);
                 }
-                LoanRef::Takings(key) => {
+                LoanLocation::Takings(key) => {
                     let before = self.register.takings.get(&key).copied().unwrap_or_default();
                     month.measure_takings(book.microfinance.loan(key), &before, &mut current);
                 }

@@ -1,15 +1,15 @@
 //! The `create_accounts` command.
 
 use super::envelope::{EnvelopeStatuses, ImportFields};
-use super::{Batch, EventPosition, Timestamps};
+use super::{BatchProcessor, BatchTimestamps, EventPosition};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
 use crate::outcome::Outcome;
-use crate::plan::{AccountPlan, AccountRequest, Overlay, View, reject};
+use crate::plan::{AccountPlan, AccountRequest, PlannedChainChanges, PlanningView, reject};
 use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
 
-const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
+const ENVELOPE_REJECTIONS: EnvelopeStatuses<Status> = EnvelopeStatuses {
     imported_expected: Status::ImportedEventExpected,
     imported_not_expected: Status::ImportedEventNotExpected,
     timestamp_must_be_zero: Status::TimestampMustBeZero,
@@ -17,20 +17,24 @@ const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
     timestamp_must_not_advance: Status::ImportedEventTimestampMustNotAdvance,
 };
 
-/// See [`Batch`].
+/// See [`BatchProcessor`].
 pub(crate) struct AccountBatch;
 
 /// Returns the first envelope rule (import flag or timestamp) that an account violates.
-pub(super) fn check_envelope(first: &Account, account: &Account, timestamps: Timestamps) -> Option<Status> {
+pub(super) fn check_envelope(
+    first: &Account,
+    account: &Account,
+    timestamps: BatchTimestamps,
+) -> Option<Status> {
     let origin = ImportFields {
         batch_imported: first.flags.contains(AccountFlags::IMPORTED),
         event_imported: account.flags.contains(AccountFlags::IMPORTED),
         timestamp: account.timestamp,
     };
-    origin.check(timestamps, &ENVELOPE)
+    origin.check(timestamps, &ENVELOPE_REJECTIONS)
 }
 
-impl Batch for AccountBatch {
+impl BatchProcessor for AccountBatch {
     type Event = Account;
     type Plan = AccountPlan;
     type Status = Status;
@@ -44,7 +48,7 @@ impl Batch for AccountBatch {
     }
 
     fn plan(
-        view: View<'_>,
+        view: PlanningView<'_>,
         events: &[Account],
         position: EventPosition,
     ) -> Result<AccountPlan, Outcome<Status>> {
@@ -56,8 +60,8 @@ impl Batch for AccountBatch {
         }
     }
 
-    fn preview(overlay: &mut Overlay, book: &Book, plan: &AccountPlan) {
-        overlay.open(book, plan);
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &AccountPlan) {
+        overlay.add_planned_account(book, plan);
     }
 
     fn timestamp(plan: &AccountPlan) -> Timestamp {

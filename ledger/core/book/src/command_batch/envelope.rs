@@ -1,7 +1,7 @@
 //! Envelope checks, which run before an event's own validation: whether its timestamp is assigned by the
 //! ledger or imported.
 
-use super::Timestamps;
+use super::BatchTimestamps;
 use crate::quantity::Timestamp;
 
 /// Whether an event and its batch are imported. The first event decides for the batch.
@@ -24,7 +24,11 @@ pub(super) struct EnvelopeStatuses<S> {
 impl ImportFields {
     /// Returns the status of the first violated rule, if any.
     #[inline]
-    pub(super) fn check<S: Copy>(self, timestamps: Timestamps, statuses: &EnvelopeStatuses<S>) -> Option<S> {
+    pub(super) fn check<S: Copy>(
+        self,
+        timestamps: BatchTimestamps,
+        statuses: &EnvelopeStatuses<S>,
+    ) -> Option<S> {
         match (self.batch_imported, self.event_imported) {
             (true, false) => Some(statuses.imported_expected),
             (false, true) => Some(statuses.imported_not_expected),

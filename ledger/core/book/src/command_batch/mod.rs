@@ -1,6 +1,6 @@
 //! Processes a command's events in order: timestamp assignment, batch-level rules and linked chains.
 //!
-//! All commands that create something share one driver, [`run`]; a [`Batch`] supplies the command-specific
+//! All commands that create something share one driver, [`run`]; a [`BatchProcessor`] supplies the command-specific
 //! steps.
 
 mod accounts;
@@ -10,23 +10,23 @@ mod transfers;
 
 use crate::book::Book;
 use crate::outcome::Outcome;
-use crate::plan::{Overlay, View, reject};
+use crate::plan::{PlannedChainChanges, PlanningView, reject};
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 
 pub(crate) use accounts::AccountBatch;
-pub(crate) use openings::OpeningBatch;
-pub(crate) use transfers::{PostingBatch, ReceiptBatch, TransferBatch};
+pub(crate) use openings::AccountOpeningBatch;
+pub(crate) use transfers::{InternalTransferBatch, TransferBatch, TransferWithReceiptBatch};
 
 /// The timestamps of a batch, ending at `last`.
 #[derive(Clone, Copy)]
-pub(crate) struct Timestamps {
+pub(crate) struct BatchTimestamps {
     first: u64,
     per_event: u64,
     pub(crate) last: Timestamp,
 }
 
-impl Timestamps {
+impl BatchTimestamps {
     fn of(count: usize, per_event: u64, last: Timestamp) -> Self {
         let total = u64::try_from(count).unwrap_or(u64::MAX).saturating_mul(per_event);
         Self { first: last.get().saturating_sub(total).saturating_add(1), per_event, last }
@@ -44,7 +44,7 @@ impl Timestamps {
 #[derive(Clone, Copy)]
 pub(crate) struct EventPosition {
     pub(crate) index: usize,
-    pub(crate) timestamps: Timestamps,
+    pub(crate) timestamps: BatchTimestamps,
     /// The timestamp of the first member of the event's chain; zero if the event is first or not in a chain.
     pub(crate) chain: Timestamp,
 }
@@ -57,7 +57,7 @@ impl EventPosition {
 }
 
 /// A kind of command: its event type and the steps that process each event.
-pub(crate) trait Batch {
+pub(crate) trait BatchProcessor {
     type Event;
     type Plan;
     type Status: Copy;
@@ -71,12 +71,12 @@ pub(crate) trait Batch {
     fn is_linked(event: &Self::Event) -> bool;
     /// Validates and plans an event. Read-only; may reject.
     fn plan(
-        view: View<'_>,
+        view: PlanningView<'_>,
         events: &[Self::Event],
         position: EventPosition,
     ) -> Result<Self::Plan, Outcome<Self::Status>>;
     /// Makes a plan visible to later members of its chain.
-    fn preview(overlay: &mut Overlay, book: &Book, plan: &Self::Plan);
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &Self::Plan);
     /// Returns the timestamp that the planned record will have.
     fn timestamp(plan: &Self::Plan) -> Timestamp;
     /// Applies a plan. Write-only; cannot fail.
@@ -91,13 +91,13 @@ pub(crate) trait Batch {
 }
 
 /// Processes a batch's events in order and returns one result per event.
-pub(crate) fn run<B: Batch>(
+pub(crate) fn run<B: BatchProcessor>(
     book: &mut Book,
     events: &[B::Event],
     last: Timestamp,
     prefetch: &Prefetch,
 ) -> Vec<B::Output> {
-    let timestamps = Timestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
+    let timestamps = BatchTimestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let mut results = Vec::with_capacity(events.len());
     let mut prefetched = 0usize;
     while let Some(event) = events.get(results.len()) {
@@ -115,7 +115,7 @@ pub(crate) fn run<B: Batch>(
             );
             continue;
         }
-        let view = View { book, prefetch, overlay: None };
+        let view = PlanningView { book, prefetch, overlay: None };
         let planned = B::plan(view, events, EventPosition { index, timestamps, chain: Timestamp::ZERO });
         results.push(match planned {
             Ok(plan) => B::post(book, &plan),
@@ -129,13 +129,13 @@ pub(crate) fn run<B: Batch>(
 }
 
 /// The extent of the chain that starts at an event, and whether it is unterminated.
-struct Chain {
+struct LinkedChainExtent {
     end: usize,
     is_open: bool,
 }
 
-impl Chain {
-    fn at<B: Batch>(events: &[B::Event], start: usize) -> Self {
+impl LinkedChainExtent {
+    fn at<B: BatchProcessor>(events: &[B::Event], start: usize) -> Self {
         let linked = events[start..].iter().take_while(|event| B::is_linked(event)).count();
         let end = start.saturating_add(linked);
         let is_open = end == events.len();
@@ -148,14 +148,14 @@ impl Chain {
     }
 }
 
-fn run_chain<B: Batch>(
+fn run_chain<B: BatchProcessor>(
     book: &mut Book,
     events: &[B::Event],
     start: EventPosition,
     prefetch: &Prefetch,
     results: &mut Vec<B::Output>,
 ) {
-    let chain = Chain::at::<B>(events, start.index);
+    let chain = LinkedChainExtent::at::<B>(events, start.index);
     match plan_chain::<B>(book, events, start, &chain, prefetch) {
         Ok(plans) => results.extend(plans.iter().map(|plan| B::post(book, plan))),
         Err(failure) => {
@@ -177,11 +177,11 @@ struct ChainFailure<S> {
 impl<S: Copy> ChainFailure<S> {
     /// Returns the outcome of chain member `index`. A member that was not itself rejected gets the timestamp
     /// that it would have had, which differs only for imported events.
-    fn outcome_of<B: Batch<Status = S>>(
+    fn outcome_of<B: BatchProcessor<Status = S>>(
         &self,
         index: usize,
         start: EventPosition,
-        chain: &Chain,
+        chain: &LinkedChainExtent,
     ) -> Outcome<S> {
         if index == self.index {
             return self.rejected;
@@ -196,32 +196,32 @@ impl<S: Copy> ChainFailure<S> {
 }
 
 /// Plans a batch as a single chain. Returns `None` if any member is rejected.
-pub(crate) fn plan_as_one_chain<B: Batch>(
+pub(crate) fn plan_as_one_chain<B: BatchProcessor>(
     book: &Book,
     events: &[B::Event],
     last: Timestamp,
     prefetch: &Prefetch,
 ) -> Option<Vec<B::Plan>> {
-    let timestamps = Timestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
+    let timestamps = BatchTimestamps::of(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let start = EventPosition { index: 0, timestamps, chain: Timestamp::ZERO };
-    let chain = Chain { end: events.len(), is_open: false };
+    let chain = LinkedChainExtent { end: events.len(), is_open: false };
     plan_chain::<B>(book, events, start, &chain, prefetch).ok()
 }
 
 /// Plans each member against the planned effects of the previous ones, or returns the member that fails the
 /// chain and why.
-fn plan_chain<B: Batch>(
+fn plan_chain<B: BatchProcessor>(
     book: &Book,
     events: &[B::Event],
     start: EventPosition,
-    chain: &Chain,
+    chain: &LinkedChainExtent,
     prefetch: &Prefetch,
 ) -> Result<Vec<B::Plan>, ChainFailure<B::Status>> {
-    let mut overlay = Overlay::default();
+    let mut overlay = PlannedChainChanges::default();
     let mut plans: Vec<B::Plan> = Vec::with_capacity(chain.end.saturating_sub(start.index));
     for index in start.index..chain.end {
         let chain_timestamp = plans.first().map_or(Timestamp::ZERO, B::timestamp);
-        let view = View { book, prefetch, overlay: Some(&overlay) };
+        let view = PlanningView { book, prefetch, overlay: Some(&overlay) };
         let planned = if chain.is_unterminated(index) {
             Err(reject(B::LINKED_EVENT_CHAIN_OPEN, start.timestamps.at(index)))
         } else {

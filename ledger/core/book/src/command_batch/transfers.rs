@@ -1,17 +1,17 @@
 //! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
 use super::envelope::{EnvelopeStatuses, ImportFields};
-use super::{Batch, EventPosition};
+use super::{BatchProcessor, EventPosition};
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::debits_clearing_account;
 use crate::outcome::{Outcome, Receipt};
-use crate::plan::{Overlay, TransferPlan, TransferRequest, View, reject};
+use crate::plan::{PlannedChainChanges, PlanningView, TransferPlan, TransferRequest, reject};
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
-const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
+const ENVELOPE_REJECTIONS: EnvelopeStatuses<Status> = EnvelopeStatuses {
     imported_expected: Status::ImportedEventExpected,
     imported_not_expected: Status::ImportedEventNotExpected,
     timestamp_must_be_zero: Status::TimestampMustBeZero,
@@ -21,7 +21,7 @@ const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
 
 #[inline]
 fn plan(
-    view: View<'_>,
+    view: PlanningView<'_>,
     events: &[Transfer],
     position: EventPosition,
     originator: Originator,
@@ -33,7 +33,7 @@ fn plan(
         timestamp: transfer.timestamp,
     };
     let timestamp = position.timestamp();
-    if let Some(status) = origin.check(position.timestamps, &ENVELOPE) {
+    if let Some(status) = origin.check(position.timestamps, &ENVELOPE_REJECTIONS) {
         return Err(reject(status, timestamp));
     }
     view.plan_in_command(
@@ -42,10 +42,10 @@ fn plan(
     )
 }
 
-/// See [`Batch`].
+/// See [`BatchProcessor`].
 pub(crate) struct TransferBatch;
 
-impl Batch for TransferBatch {
+impl BatchProcessor for TransferBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
@@ -61,15 +61,15 @@ impl Batch for TransferBatch {
 
     #[inline]
     fn plan(
-        view: View<'_>,
+        view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
         plan(view, events, position, Originator::Client)
     }
 
-    fn preview(overlay: &mut Overlay, book: &Book, plan: &TransferPlan) {
-        overlay.post(book, plan);
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &TransferPlan) {
+        overlay.add_planned_transfer(book, plan);
     }
 
     fn timestamp(plan: &TransferPlan) -> Timestamp {
@@ -88,7 +88,7 @@ impl Batch for TransferBatch {
         if debits_clearing_account(event) && status.is_checked_after_id() {
             book.burn_leg(event.id, status);
         } else if status.burns_id() {
-            book.burn(event.id);
+            book.mark_id_permanently_rejected(event.id);
         }
     }
 
@@ -103,9 +103,9 @@ impl Batch for TransferBatch {
 }
 
 /// Like [`TransferBatch`], but returns a receipt for each transfer.
-pub(crate) struct ReceiptBatch;
+pub(crate) struct TransferWithReceiptBatch;
 
-impl Batch for ReceiptBatch {
+impl BatchProcessor for TransferWithReceiptBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
@@ -119,14 +119,14 @@ impl Batch for ReceiptBatch {
     }
 
     fn plan(
-        view: View<'_>,
+        view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
         TransferBatch::plan(view, events, position)
     }
 
-    fn preview(overlay: &mut Overlay, book: &Book, plan: &TransferPlan) {
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &TransferPlan) {
         TransferBatch::preview(overlay, book, plan);
     }
 
@@ -158,9 +158,9 @@ impl Batch for ReceiptBatch {
 
 /// Like [`TransferBatch`], for the transfers of a loan event or day-end. These use the bank's reserved ids
 /// and post to control accounts.
-pub(crate) struct PostingBatch;
+pub(crate) struct InternalTransferBatch;
 
-impl Batch for PostingBatch {
+impl BatchProcessor for InternalTransferBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
@@ -174,14 +174,14 @@ impl Batch for PostingBatch {
     }
 
     fn plan(
-        view: View<'_>,
+        view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
     ) -> Result<TransferPlan, Outcome<Status>> {
         plan(view, events, position, Originator::Bank)
     }
 
-    fn preview(overlay: &mut Overlay, book: &Book, plan: &TransferPlan) {
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &TransferPlan) {
         TransferBatch::preview(overlay, book, plan);
     }
 

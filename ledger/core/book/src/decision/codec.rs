@@ -3,10 +3,10 @@
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome, Sandbox, SharedRecord};
 use super::score::{Score, ScoreScale};
 use super::{Hash, SHARED_MAX};
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Amount, LedgerCode};
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn hash(&mut self, hash: &Hash) {
         self.bytes.extend_from_slice(hash);
     }
@@ -41,7 +41,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn hash(&mut self) -> Option<Hash> {
         let halves = [self.u128()?.to_le_bytes(), self.u128()?.to_le_bytes()];
         halves.as_flattened().try_into().ok()

@@ -83,7 +83,8 @@ impl Decisions {
             })
             .collect();
         for record in self.records.values().filter(DecisionRecord::is_served) {
-            let (Some(outcome), Some(model)) = (record.outcome(), models.get_mut(record.model())) else {
+            let (Some(outcome), Some(model)) = (record.outcome(), models.get_mut(record.model_index()))
+            else {
                 continue;
             };
             let (year, month, _) = Day::from_number(record.day()).unwrap_or(Day::MAX).ymd();
@@ -102,7 +103,7 @@ impl Decisions {
         }
         for loan in loans.outcomes(accounts) {
             let Some(record) = self.find(loan.decision) else { continue };
-            let Some(model) = models.get_mut(record.model()) else { continue };
+            let Some(model) = models.get_mut(record.model_index()) else { continue };
             model.bands.entry(model.scale.band(record.score())).or_default().add(&loan);
             if loan.is_first_time_borrower {
                 model.first_time.add(&loan);

@@ -9,7 +9,7 @@ use super::order::{CreditDecision, DecisionCause, DecisionOutcome};
 use super::score::{Score, ScoreScale};
 use super::{FILES_MAX, Hash};
 use crate::behaviour::Behaviour;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::home::{Side, Slots};
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
@@ -133,7 +133,7 @@ impl DecisionRecord {
         self.day
     }
 
-    pub(crate) fn model(&self) -> usize {
+    pub(crate) fn model_index(&self) -> usize {
         to_usize(self.model)
     }
 }
@@ -151,7 +151,7 @@ impl Decisions {
             outcome: record.outcome()?,
             cause,
             score: record.score(),
-            model: self.models.get(record.model())?.hash,
+            model: self.models.get(record.model_index())?.hash,
             policy: *self.policies.get(to_usize(record.policy))?,
             features: record.features,
             hash: record.hash,
@@ -213,7 +213,8 @@ impl Decisions {
     /// Retires the decisions in the next resident page whose ids are stored. Returns the page after it.
     pub(crate) fn retire_page(&mut self, from: usize) -> Option<usize> {
         let page = self.records.next_resident_page(from, self.records.indexed)?;
-        let positions = self.records.select(page, &|_, record| record.outcome != CONSENT_WITHDRAWN_OUTCOME);
+        let positions =
+            self.records.select_cold_slots(page, &|_, record| record.outcome != CONSENT_WITHDRAWN_OUTCOME);
         self.records.evict(&positions);
         Some(page.saturating_add(1))
     }
@@ -286,11 +287,16 @@ impl Decisions {
             has_moved_away: 0,
             reserved: 0,
         });
-        self.index(to_u32(position));
+        self.add_record_to_index(to_u32(position));
     }
 
     /// Records the withdrawal of a consent.
-    pub(crate) fn withdraw(&mut self, account: AccountId, consent: u128, (timestamp, day): (Timestamp, i32)) {
+    pub(crate) fn record_consent_withdrawal(
+        &mut self,
+        account: AccountId,
+        consent: u128,
+        (timestamp, day): (Timestamp, i32),
+    ) {
         let (account, timestamp) = (account.get(), timestamp.get());
         let record = DecisionRecord {
             id: consent,
@@ -301,10 +307,10 @@ impl Decisions {
             ..Default::default()
         };
         let position = self.records.push(record);
-        self.index(to_u32(position));
+        self.add_record_to_index(to_u32(position));
     }
 
-    fn index(&mut self, position: u32) {
+    fn add_record_to_index(&mut self, position: u32) {
         let record = self.records.read(to_usize(position));
         if record.outcome == CONSENT_WITHDRAWN_OUTCOME {
             self.by_consent.insert(record.id, position);
@@ -334,7 +340,7 @@ impl Decisions {
 
     /// Serializes the models, the policies and the table length. Empty for a book without decisions.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         if self.records.is_empty() {
             return writer.bytes;
         }
@@ -363,7 +369,7 @@ impl Decisions {
 
     fn read(bytes: &[u8], records: DecisionTable) -> Option<Self> {
         let mut decisions = Self { records, ..Self::default() };
-        let mut reader = Reader::new(bytes);
+        let mut reader = FieldReader::new(bytes);
         if !reader.is_at_end() {
             if !decisions.records.restore_len(to_usize(reader.u32()?)) {
                 return None;
@@ -383,7 +389,7 @@ impl Decisions {
         }
         let is_valid = |record: &DecisionRecord| {
             record.outcome == CONSENT_WITHDRAWN_OUTCOME
-                || (record.model() < decisions.models.len()
+                || (record.model_index() < decisions.models.len()
                     && to_usize(record.policy) < decisions.policies.len()
                     && record.outcome().is_some())
         };
@@ -392,7 +398,7 @@ impl Decisions {
         }
         let resident: Vec<u32> = decisions.records.resident().map(|(position, _)| to_u32(position)).collect();
         for position in resident {
-            decisions.index(position);
+            decisions.add_record_to_index(position);
         }
         Some(decisions)
     }
@@ -408,7 +414,7 @@ impl Decisions {
             return;
         }
         sink(&self.to_bytes());
-        self.records.feed(first_hashed_page(behaviour), sink);
+        self.records.visit_content_bytes(first_hashed_page(behaviour), sink);
     }
 }
 

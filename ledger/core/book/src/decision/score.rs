@@ -9,7 +9,7 @@ use fen_terms::named;
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Score(i64);
 
-const DECIMALS: usize = 10;
+const SCORE_DECIMALS: usize = 10;
 const FIXED_POINT_ONE: i64 = 10_000_000_000;
 
 impl Score {
@@ -30,7 +30,7 @@ impl fmt::Display for Score {
         let (units, one) = (self.0.unsigned_abs(), FIXED_POINT_ONE.unsigned_abs());
         let sign = if self.0 < 0 { "-" } else { "" };
         let integer_part = units.checked_div(one).unwrap_or_default();
-        let fraction = format!("{:0DECIMALS$}", units.checked_rem(one).unwrap_or_default());
+        let fraction = format!("{:0SCORE_DECIMALS$}", units.checked_rem(one).unwrap_or_default());
         let fraction = fraction.trim_end_matches('0');
         let point = if fraction.is_empty() { "" } else { "." };
         f.pad(&format!("{sign}{integer_part}{point}{fraction}"))
@@ -46,13 +46,13 @@ impl FromStr for Score {
         let (integer_part, fraction) = digits.split_once('.').unwrap_or((digits, ""));
         let is_number = |part: &str| part.bytes().all(|byte| byte.is_ascii_digit());
         if integer_part.is_empty()
-            || fraction.len() > DECIMALS
+            || fraction.len() > SCORE_DECIMALS
             || !is_number(integer_part)
             || !is_number(fraction)
         {
             return Err(());
         }
-        let units: i64 = format!("{integer_part}{fraction:0<DECIMALS$}").parse().map_err(|_| ())?;
+        let units: i64 = format!("{integer_part}{fraction:0<SCORE_DECIMALS$}").parse().map_err(|_| ())?;
         Ok(Self(if is_negative { units.saturating_neg() } else { units }))
     }
 }
@@ -87,7 +87,7 @@ const SUM_BAND_WIDTH: i64 = FIXED_POINT_ONE / 2;
 
 impl ScoreScale {
     /// Returns the band width, or `None` for probabilities, whose bands vary in width.
-    const fn width(self) -> Option<i64> {
+    const fn band_width(self) -> Option<i64> {
         match self {
             Self::Probability => None,
             Self::Points => Some(POINTS_BAND_WIDTH),
@@ -97,7 +97,7 @@ impl ScoreScale {
 
     /// Returns the band of a score. Bands are numbered in ascending order of score.
     pub fn band(self, score: Score) -> i64 {
-        if let Some(width) = self.width() {
+        if let Some(width) = self.band_width() {
             return score.0.checked_div_euclid(width).unwrap_or_default();
         }
         let band = PROBABILITY_BAND_BOUNDS.partition_point(|end| *end <= score.0);
@@ -106,7 +106,7 @@ impl ScoreScale {
 
     /// Returns the inclusive lower bound and the exclusive upper bound of a band.
     pub fn ends(self, band: i64) -> (Option<Score>, Option<Score>) {
-        let Some(width) = self.width() else {
+        let Some(width) = self.band_width() else {
             let end =
                 |index: i64| PROBABILITY_BAND_BOUNDS.get(usize::try_from(index).ok()?).copied().map(Score);
             return (band.checked_sub(1).and_then(end), end(band));

@@ -20,11 +20,11 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 
 /// The group ([`Deposits::group_of`]) and the opening day of deposits still on introductory rates, or
-/// [`STANDARD_RATES`] for all other deposits.
+/// [`STANDARD_RATES_KEY`] for all other deposits.
 pub(crate) type AccrualKey = (u32, i32);
 
 /// The key for deposits to which introductory rates do not or no longer apply.
-const STANDARD_RATES: i32 = i32::MIN;
+const STANDARD_RATES_KEY: i32 = i32::MIN;
 
 /// Deposits whose balances are aggregated.
 #[derive(Default)]
@@ -37,7 +37,7 @@ pub(crate) struct AccrualGroup {
 
 /// Aggregated interest accruals. See the module documentation.
 #[derive(Default)]
-pub(crate) struct Accruals {
+pub(crate) struct DepositAccruals {
     pub(crate) groups: BTreeMap<AccrualKey, AccrualGroup>,
     /// The amounts posted to the general ledger for each group: payable, and receivable as a negative amount.
     pub(crate) posted: BTreeMap<u32, (i128, i128)>,
@@ -55,7 +55,7 @@ fn to_usize(position: u32) -> usize {
     usize::try_from(position).unwrap_or(usize::MAX)
 }
 
-impl Accruals {
+impl DepositAccruals {
     /// Queues a deposit whose record is new or was replaced.
     pub(crate) fn enqueue(&mut self, index: u32) {
         self.queued.push(index);
@@ -83,7 +83,7 @@ impl Accruals {
         let totals = self.groups.entry(key).or_default();
         totals.earned.add(earned, true);
         totals.shares.add(shares, true);
-        if key.1 != STANDARD_RATES {
+        if key.1 != STANDARD_RATES_KEY {
             totals.members.push(index);
         }
         self.set_included(index, true);
@@ -92,7 +92,7 @@ impl Accruals {
     /// Returns the interest that a group has accrued and not been paid.
     pub(crate) fn earned_by(&self, group: u32) -> Accrued {
         let mut earned = Accrued::default();
-        for (_, totals) in self.groups.range((group, STANDARD_RATES)..=(group, i32::MAX)) {
+        for (_, totals) in self.groups.range((group, STANDARD_RATES_KEY)..=(group, i32::MAX)) {
             earned.add(&totals.earned, true);
         }
         earned

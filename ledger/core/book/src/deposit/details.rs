@@ -7,7 +7,7 @@
 
 use super::overdrafts::PastOverdrafts;
 use super::product::{DepositProduct, OverdrawnDays};
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Timestamp, TransferId};
 use fen_deposits::TakenBack;
 use fen_terms::Day;
@@ -163,7 +163,7 @@ impl DepositDetails {
         self.due.first().filter(|(on, ..)| *on <= by).map(|(_, index, transfer)| (*index, *transfer))
     }
 
-    pub(crate) fn write(&self, writer: &mut Writer, versions: &[DepositProduct]) {
+    pub(crate) fn write(&self, writer: &mut FieldWriter, versions: &[DepositProduct]) {
         let extended = (0_u32..).zip(versions).filter(|(_, product)| product.terms.has_extended_fields());
         let extended: Vec<(u32, &DepositProduct)> = extended.collect();
         writer.list(&extended, |writer, (position, product)| {
@@ -175,7 +175,7 @@ impl DepositDetails {
             writer.u32(**version);
             writer.day(**on);
         });
-        writer.optional(self.penalties_from, Writer::day);
+        writer.optional(self.penalties_from, FieldWriter::day);
         writer.u32(u32::try_from(self.penalties.len()).unwrap_or(u32::MAX));
         for (index, penalty) in &self.penalties {
             writer.u32(*index);
@@ -203,7 +203,7 @@ impl DepositDetails {
     }
 
     /// Writes the section that is stored after all others.
-    pub(crate) fn write_reversals(&self, writer: &mut Writer) {
+    pub(crate) fn write_reversals(&self, writer: &mut FieldWriter) {
         writer.map(&self.reversals, |writer, ((index, payment), reversal)| {
             writer.u32(*index);
             writer.u128(*payment);
@@ -217,7 +217,7 @@ impl DepositDetails {
         });
     }
 
-    pub(crate) fn read_reversals(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+    pub(crate) fn read_reversals(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         self.reversals = reader.map(|reader| {
             let key = (reader.u32()?, reader.u128()?);
             let (paid_on, back_on) = (reader.day()?, reader.day()?);
@@ -228,7 +228,7 @@ impl DepositDetails {
         Some(())
     }
 
-    pub(crate) fn read(reader: &mut Reader<'_>, versions: &mut [DepositProduct]) -> Option<Self> {
+    pub(crate) fn read(reader: &mut FieldReader<'_>, versions: &mut [DepositProduct]) -> Option<Self> {
         let mut details = Self::default();
         reader.list(super::PRODUCTS_MAX, |reader| {
             let position = usize::try_from(reader.u32()?).ok()?;
@@ -238,7 +238,7 @@ impl DepositDetails {
         })?;
         let effective_on = reader.list(super::PRODUCTS_MAX, |reader| Some((reader.u32()?, reader.day()?)))?;
         details.effective_on = effective_on.into_iter().collect();
-        details.penalties_from = reader.optional(Reader::day)?;
+        details.penalties_from = reader.optional(FieldReader::day)?;
         for _ in 0..reader.u32()? {
             details.penalties.insert(reader.u32()?, reader.u128()?.cast_signed());
         }

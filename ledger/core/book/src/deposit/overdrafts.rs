@@ -3,15 +3,15 @@
 //! Closing balances are discarded once their interest is posted. A transfer whose value date is moved into
 //! those days earns interest only on the part that is above zero, so the negative balances are retained.
 //!
-//! **Limits.** At most [`RANGES_MAX`] ranges of days are retained for each deposit, and none from before
+//! **Limits.** At most [`OVERDRAWN_RANGES_MAX`] ranges of days are retained for each deposit, and none from before
 //! behaviour version 6.
 
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
 /// The maximum number of ranges for each deposit.
-const RANGES_MAX: usize = 100;
+const OVERDRAWN_RANGES_MAX: usize = 100;
 
 /// Consecutive days with the same negative closing balance.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -39,7 +39,7 @@ impl PastOverdrafts {
     /// Returns whether ranges from this day on may have been discarded.
     pub(crate) fn may_have_discarded_ranges(&self, index: u32, from: Day) -> bool {
         let ranges = self.of(index);
-        ranges.len() >= RANGES_MAX && ranges.first().is_some_and(|oldest| from < oldest.from)
+        ranges.len() >= OVERDRAWN_RANGES_MAX && ranges.first().is_some_and(|oldest| from < oldest.from)
     }
 
     /// Retains the overdrawn days of a period, given the closing balance from each day on.
@@ -62,14 +62,14 @@ impl PastOverdrafts {
             last.to = range.to;
             return;
         }
-        if ranges.len() >= RANGES_MAX {
+        if ranges.len() >= OVERDRAWN_RANGES_MAX {
             ranges.remove(0);
         }
         ranges.push(range);
     }
 
     /// Adds an amount to the retained balances of a range of days.
-    pub(crate) fn shift(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
+    pub(crate) fn adjust_past_balances(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
         for range in self.0.remove(&index).unwrap_or_default() {
             let (first, end) = (from.clamp(range.from, range.to), to.clamp(range.from, range.to));
             for (from, to, change) in [(range.from, first, 0), (first, end, amount), (end, range.to, 0)] {
@@ -86,7 +86,7 @@ impl PastOverdrafts {
         self.0.remove(&index);
     }
 
-    pub(crate) fn write(&self, writer: &mut Writer) {
+    pub(crate) fn write(&self, writer: &mut FieldWriter) {
         writer.map(&self.0, |writer, (index, ranges)| {
             writer.u32(*index);
             writer.list(ranges, |writer, range| {
@@ -97,12 +97,12 @@ impl PastOverdrafts {
         });
     }
 
-    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
-        let range = |reader: &mut Reader<'_>| {
+    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+        let range = |reader: &mut FieldReader<'_>| {
             let (from, to) = (reader.day()?, reader.day()?);
             Some(OverdrawnRange { from, to, balance: reader.u128()?.cast_signed() }).filter(|_| from < to)
         };
-        reader.map(|reader| Some((reader.u32()?, reader.list(RANGES_MAX, range)?))).map(Self)
+        reader.map(|reader| Some((reader.u32()?, reader.list(OVERDRAWN_RANGES_MAX, range)?))).map(Self)
     }
 }
 
@@ -119,16 +119,16 @@ mod tests {
         let mut overdrafts = PastOverdrafts::default();
         overdrafts.record(1, range(10, 20, -500));
         overdrafts.record(1, range(20, 30, -100));
-        overdrafts.shift(1, (range(15, 25, 0).from, range(15, 25, 0).to), 100);
+        overdrafts.adjust_past_balances(1, (range(15, 25, 0).from, range(15, 25, 0).to), 100);
         assert_eq!(overdrafts.of(1), [range(10, 15, -500), range(15, 20, -400), range(25, 30, -100)]);
         assert!(!overdrafts.may_have_discarded_ranges(1, Day::MIN));
         for day in 0..200 {
             overdrafts.record(2, range(2 * day, 2 * day + 1, -1));
         }
-        assert_eq!(overdrafts.of(2).len(), RANGES_MAX);
+        assert_eq!(overdrafts.of(2).len(), OVERDRAWN_RANGES_MAX);
         assert!(overdrafts.may_have_discarded_ranges(2, Day::MIN));
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         overdrafts.write(&mut writer);
-        assert_eq!(PastOverdrafts::read(&mut Reader::new(&writer.bytes)), Some(overdrafts));
+        assert_eq!(PastOverdrafts::read(&mut FieldReader::new(&writer.bytes)), Some(overdrafts));
     }
 }

@@ -16,14 +16,14 @@
 
 mod register;
 
-use crate::codec::Reader;
+use crate::codec::FieldReader;
 use fen_deposits::{Movement, TakenBack};
 use fen_terms::Day;
 use std::collections::BTreeSet;
 
 /// The net changes on one value date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct ValueDay {
+pub(super) struct ValueDateChanges {
     pub(super) on: Day,
     /// Credits minus debits, excluding the deposit's own interest.
     pub(super) net_movement: i128,
@@ -34,9 +34,9 @@ pub(super) struct ValueDay {
 /// The non-earning interest of one deposit (see the module documentation). Amounts are in minor units. A
 /// balance includes only amounts that have reached their value date.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct PaidInterest {
+pub(crate) struct NonEarningInterestState {
     /// Completed days, excluding reversed payments.
-    pub(super) days: Vec<ValueDay>,
+    pub(super) days: Vec<ValueDateChanges>,
     /// The current day.
     pub(super) on: Day,
     /// The opening balance of the current day, including interest posted since.
@@ -62,7 +62,7 @@ pub(super) fn interest_drawn(idle: i128, net_movement: i128) -> i128 {
 }
 
 /// Returns the cumulative non-earning interest drawn by each day, and the amount remaining.
-fn cumulative_draws(days: &[ValueDay]) -> (Vec<(Day, i128)>, i128) {
+fn cumulative_draws(days: &[ValueDateChanges]) -> (Vec<(Day, i128)>, i128) {
     let (mut idle, mut sum) = (0_i128, 0_i128);
     let sums = days.iter().map(|day| {
         let drawn_amount = interest_drawn(idle, day.net_movement);
@@ -75,7 +75,7 @@ fn cumulative_draws(days: &[ValueDay]) -> (Vec<(Day, i128)>, i128) {
 
 /// Returns the cumulative non-earning interest drawn by each day as known on that day, when a payment that
 /// was reversed later still counted.
-fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day, i128)> {
+fn draws_by_day(days: &[ValueDateChanges], reversals: &[(u128, TakenBack)]) -> Vec<(Day, i128)> {
     let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
     let (mut sums, mut from) = (Vec::new(), Day::MIN);
     for end in ends.into_iter().chain([Day::MAX]) {
@@ -93,7 +93,7 @@ fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day,
 }
 
 /// Adjusts the given day, or the oldest retained day if that is later.
-fn adjust_value_day(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, posted: i128) {
+fn adjust_value_day(days: &mut Vec<ValueDateChanges>, on: Day, net_movement: i128, posted: i128) {
     let on = days.first().map_or(on, |first| on.max(first.on));
     let position = days.partition_point(|day| day.on < on);
     match days.get_mut(position) {
@@ -101,17 +101,17 @@ fn adjust_value_day(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, poste
             day.net_movement = day.net_movement.saturating_add(net_movement);
             day.posted = day.posted.saturating_add(posted);
         }
-        Some(_) | None => days.insert(position, ValueDay { on, net_movement, posted }),
+        Some(_) | None => days.insert(position, ValueDateChanges { on, net_movement, posted }),
     }
 }
 
 /// Merges the two oldest days into one.
-pub(super) fn merge_oldest(days: &mut Vec<ValueDay>) {
+pub(super) fn merge_oldest(days: &mut Vec<ValueDateChanges>) {
     let [first, second, ..] = days.as_slice() else { return };
     let (sums, idle) = cumulative_draws(&[*first, *second]);
     let drawn_amount = sums.last().map_or(0, |(_, drawn_amount)| *drawn_amount);
     let net_movement = first.net_movement.saturating_add(second.net_movement).saturating_add(drawn_amount);
-    let merged = ValueDay { on: second.on, net_movement, posted: idle };
+    let merged = ValueDateChanges { on: second.on, net_movement, posted: idle };
     days.remove(0);
     days[0] = merged;
 }
@@ -122,20 +122,20 @@ fn amount_on(steps: &[(Day, i128)], day: Day) -> i128 {
     count.checked_sub(1).and_then(|last| steps.get(last)).map_or(0, |(_, amount)| *amount)
 }
 
-impl PaidInterest {
+impl NonEarningInterestState {
     /// Starts tracking from the balance on a day.
     pub(crate) fn new(on: Day, balance: i128, idle: i128) -> Self {
-        let first_day = ValueDay { on, net_movement: balance.saturating_sub(idle), posted: idle };
+        let first_day = ValueDateChanges { on, net_movement: balance.saturating_sub(idle), posted: idle };
         Self { days: vec![first_day], on, opening: balance, idle, reversals: Vec::new() }
     }
 
     /// Returns the part of a balance that does not earn interest.
-    pub(crate) fn idle(&self, balance: i128) -> i128 {
+    pub(crate) fn non_earning_amount(&self, balance: i128) -> i128 {
         self.idle.saturating_sub(interest_drawn(self.idle, balance.saturating_sub(self.opening)))
     }
 
     /// Completes the current day if it is before `today`.
-    pub(crate) fn begin(&mut self, today: Day, balance: i128) {
+    pub(crate) fn advance_to_day(&mut self, today: Day, balance: i128) {
         if self.on < today {
             self.end_day(balance);
             self.on = today;
@@ -145,16 +145,16 @@ impl PaidInterest {
     fn end_day(&mut self, balance: i128) {
         let net_movement = balance.saturating_sub(self.opening);
         if net_movement != 0 {
-            self.days.push(ValueDay { on: self.on, net_movement, posted: 0 });
+            self.days.push(ValueDateChanges { on: self.on, net_movement, posted: 0 });
         }
-        (self.idle, self.opening) = (self.idle(balance), balance);
+        (self.idle, self.opening) = (self.non_earning_amount(balance), balance);
     }
 
     /// Adds interest to the last completed day if it was posted on that day, otherwise to a new entry.
     fn add_posted(&mut self, on: Day, net: i128) {
         match self.days.last_mut() {
             Some(last) if last.on == on => last.posted = last.posted.saturating_add(net),
-            Some(_) | None => self.days.push(ValueDay { on, net_movement: 0, posted: net }),
+            Some(_) | None => self.days.push(ValueDateChanges { on, net_movement: 0, posted: net }),
         }
     }
 
@@ -194,7 +194,11 @@ impl PaidInterest {
         posted: &[(Day, i128)],
     ) -> (Self, Vec<(Day, i128)>) {
         let mut days = self.days.clone();
-        days.push(ValueDay { on: self.on, net_movement: balance.saturating_sub(self.opening), posted: 0 });
+        days.push(ValueDateChanges {
+            on: self.on,
+            net_movement: balance.saturating_sub(self.opening),
+            posted: 0,
+        });
         let before = draws_by_day(&days, &self.reversals);
         for (on, amount) in &changed.net_movement {
             adjust_value_day(&mut days, *on, *amount, 0);
@@ -204,7 +208,7 @@ impl PaidInterest {
         }
         let reversals = changed.reversals.clone();
         let after = draws_by_day(&days, &reversals);
-        let current_day = days.pop().unwrap_or(ValueDay { on: self.on, net_movement: 0, posted: 0 });
+        let current_day = days.pop().unwrap_or(ValueDateChanges { on: self.on, net_movement: 0, posted: 0 });
         let balance = posted.iter().fold(balance, |sum, (_, net)| sum.saturating_add(*net));
         let opening = balance.saturating_sub(current_day.net_movement);
         let (_, idle) = cumulative_draws(&days);
@@ -271,13 +275,13 @@ impl PaidInterest {
     }
 
     /// Reads the state from a checkpoint that stores it inline.
-    pub(super) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(super) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let on = reader.day()?;
         let (opening, idle) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
         let days = reader.list(usize::from(u16::MAX), |reader| {
             let on = reader.day()?;
             let (net_movement, posted) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
-            Some(ValueDay { on, net_movement, posted })
+            Some(ValueDateChanges { on, net_movement, posted })
         })?;
         Some(Self { days, on, opening, idle, reversals: Vec::new() })
     }
@@ -292,69 +296,77 @@ mod tests {
     }
 
     /// A balance of 10,000 that earns 100 a month, posted on days 31 and 59.
-    fn two_months() -> PaidInterest {
-        let mut paid = PaidInterest::new(day(1), 0, 0);
-        paid.begin(day(31), 10_000);
+    fn state_after_two_postings() -> NonEarningInterestState {
+        let mut paid = NonEarningInterestState::new(day(1), 0, 0);
+        paid.advance_to_day(day(31), 10_000);
         paid.post(day(31), 10_100, 100);
-        paid.begin(day(59), 10_100);
+        paid.advance_to_day(day(59), 10_100);
         paid.post(day(59), 10_200, 100);
         paid
     }
 
     #[test]
     fn net_outflow_draws_on_interest_first() {
-        let mut paid = two_months();
-        paid.begin(day(70), 10_200);
-        assert_eq!(paid.idle(10_150), 150);
-        assert_eq!(paid.idle(10_200), 200, "an amount returned on the same day nets to zero");
-        assert_eq!(paid.idle(13_000), 200, "money paid in is not interest");
-        assert_eq!(paid.idle(9_000), 0);
-        paid.begin(day(71), 10_150);
-        assert_eq!(paid.idle(10_200), 150, "an amount returned on a later day is ordinary money");
+        let mut paid = state_after_two_postings();
+        paid.advance_to_day(day(70), 10_200);
+        assert_eq!(paid.non_earning_amount(10_150), 150);
+        assert_eq!(paid.non_earning_amount(10_200), 200, "an amount returned on the same day nets to zero");
+        assert_eq!(paid.non_earning_amount(13_000), 200, "money paid in is not interest");
+        assert_eq!(paid.non_earning_amount(9_000), 0);
+        paid.advance_to_day(day(71), 10_150);
+        assert_eq!(
+            paid.non_earning_amount(10_200),
+            150,
+            "an amount returned on a later day is ordinary money"
+        );
     }
 
     #[test]
     fn posted_interest_can_be_drawn_from_the_next_day() {
-        let mut paid = PaidInterest::new(day(1), 10_000, 0);
-        paid.begin(day(31), 10_000);
+        let mut paid = NonEarningInterestState::new(day(1), 10_000, 0);
+        paid.advance_to_day(day(31), 10_000);
         paid.post(day(31), 9_600, 100);
-        assert_eq!(paid.idle(9_600), 100, "500 was withdrawn before the posting");
-        assert_eq!(paid.idle(9_590), 90, "a charge of 10 is taken after the posting");
+        assert_eq!(paid.non_earning_amount(9_600), 100, "500 was withdrawn before the posting");
+        assert_eq!(paid.non_earning_amount(9_590), 90, "a charge of 10 is taken after the posting");
     }
 
     #[test]
     fn value_date_change_recalculates_later_days() {
-        let mut paid = two_months();
-        paid.begin(day(70), 10_200);
+        let mut paid = state_after_two_postings();
+        paid.advance_to_day(day(70), 10_200);
         // 3,000 was withdrawn, including 200 of interest. It is back-valued to before any interest was
         // posted, so 41 of the interest was overpaid.
-        assert_eq!(paid.idle(7_200), 0);
+        assert_eq!(paid.non_earning_amount(7_200), 0);
         let change = paid.value_date_change((7, false), -3_000, (day(70), day(20)), day(70));
         let posted = [(day(31), -11), (day(59), -30)];
         let (corrected, extra_earning) = paid.corrected(7_200, &change, &posted);
-        assert_eq!(corrected.idle(7_159), 159);
+        assert_eq!(corrected.non_earning_amount(7_159), 159);
         assert_eq!((amount_on(&extra_earning, day(69)), amount_on(&extra_earning, day(70))), (0, -200));
         // Restore the original value date.
         let change = corrected.value_date_change((7, false), -3_000, (day(20), day(70)), day(70));
         let (restored, _) = corrected.corrected(7_159, &change, &posted.map(|(on, net)| (on, -net)));
-        assert_eq!(restored.idle(7_200), 0);
+        assert_eq!(restored.non_earning_amount(7_200), 0);
     }
 
     #[test]
     fn reversed_payment_has_no_effect_after_the_reversal() {
-        let mut paid = two_months();
-        paid.begin(day(70), 10_200);
-        assert_eq!(paid.idle(9_900), 0, "300 was withdrawn, including 200 of interest");
-        paid.begin(day(72), 9_900);
-        assert_eq!(paid.idle(9_850), 0, "a further 50 included no interest");
-        paid.begin(day(75), 9_850);
+        let mut paid = state_after_two_postings();
+        paid.advance_to_day(day(70), 10_200);
+        assert_eq!(paid.non_earning_amount(9_900), 0, "300 was withdrawn, including 200 of interest");
+        paid.advance_to_day(day(72), 9_900);
+        assert_eq!(paid.non_earning_amount(9_850), 0, "a further 50 included no interest");
+        paid.advance_to_day(day(75), 9_850);
         let reversals = TakenBack { paid_on: day(70), back_on: day(75), amount: -300 };
         let mut paid = paid.reverse(10_150, 7, reversals);
-        assert_eq!(paid.idle(10_150), 150, "as if only the 50 had been withdrawn");
-        assert_eq!(paid.idle(10_050), 50, "a withdrawal on the same day draws on interest first");
+        assert_eq!(paid.non_earning_amount(10_150), 150, "as if only the 50 had been withdrawn");
+        assert_eq!(
+            paid.non_earning_amount(10_050),
+            50,
+            "a withdrawal on the same day draws on interest first"
+        );
         let net_total: i128 = paid.movements(10_150).map(|movement| movement.amount).sum();
         assert_eq!(net_total, 9_950);
-        paid.begin(day(80), 10_150);
+        paid.advance_to_day(day(80), 10_150);
         // Back-value the reversal to the payment date. On the days in between, the balance was then 300
         // higher, and 200 more of it earned no interest.
         let change = paid.value_date_change((7, true), 300, (day(75), day(70)), day(80));
@@ -363,10 +375,10 @@ mod tests {
             [69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))),
             [0, -200, -150, -150, 0]
         );
-        assert_eq!(corrected.idle(10_150), 150);
+        assert_eq!(corrected.non_earning_amount(10_150), 150);
         // A future-valued reversal does not undo the payment yet.
         let change = corrected.value_date_change((7, true), 300, (day(70), day(90)), day(80));
         let (later, _) = corrected.corrected(10_150, &change, &[]);
-        assert_eq!(later.idle(9_850), 0);
+        assert_eq!(later.non_earning_amount(9_850), 0);
     }
 }

@@ -4,7 +4,7 @@
 //! for. For earlier months that exceeded the allowance, the details hold the count for as long as a reversal
 //! would refund a charge: until the end of the following month, and until the payments have been charged for.
 
-use super::product::{DepositProduct, month};
+use super::product::{DepositProduct, year_month_number};
 use super::register::{DepositRecord, Deposits, day};
 use fen_terms::Day;
 
@@ -45,19 +45,19 @@ impl Deposits {
     }
 
     fn newest_version(&self, index: u32) -> &DepositProduct {
-        let agreed = self.version(self.record(index).version);
+        let agreed = self.product_version_at(self.record(index).version);
         self.product(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
 
     /// Returns the earliest month for which reversing a payment refunds its charge.
     fn first_refundable_month(&self, index: u32, today: Day) -> i32 {
-        month(day(self.record(index).from)).min(month(today).saturating_sub(1))
+        year_month_number(day(self.record(index).from)).min(year_month_number(today).saturating_sub(1))
     }
 
     /// Counts an outgoing payment from a deposit.
     pub(crate) fn count_payment(&mut self, index: u32, today: Day) {
         let (free, current_month, since) =
-            (self.free_payments(index), month(today), self.first_refundable_month(index, today));
+            (self.free_payments(index), year_month_number(today), self.first_refundable_month(index, today));
         let (last, before) = self.record(index).last_payment_month_and_count();
         let mut count = 1;
         if last == month_code(current_month) {
@@ -75,7 +75,7 @@ impl Deposits {
 
     /// Removes a reversed payment made on `paid_on` from the counts.
     pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
-        let (free, payment_month) = (self.free_payments(index), month(paid_on));
+        let (free, payment_month) = (self.free_payments(index), year_month_number(paid_on));
         if payment_month < self.first_refundable_month(index, today)
             || paid_on < day(self.record(index).opened_on)
         {

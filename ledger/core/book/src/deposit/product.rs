@@ -1,7 +1,7 @@
 //! A deposit product: the terms shared by many accounts, and the control accounts that their interest is
 //! posted through.
 
-use crate::bank_ids::ONES;
+use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::loan::control::product_bits;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_deposits::DepositTerms;
@@ -41,7 +41,7 @@ pub(crate) struct OverdrawnDays {
 }
 
 /// Returns the year and month of a day as a single number.
-pub(crate) fn month(day: Day) -> i32 {
+pub(crate) fn year_month_number(day: Day) -> i32 {
     let (year, month, _) = day.ymd();
     year.saturating_mul(12).saturating_add(i32::try_from(month).unwrap_or(0))
 }
@@ -80,7 +80,7 @@ impl Charges {
         for ((begins, balance), ends) in balances.iter().zip(ends) {
             let (mut day, end) = ((*begins).max(from), ends.min(to));
             while day < end && balance.saturating_add(free) < 0 {
-                let count = days.entry(month(day)).or_default();
+                let count = days.entry(year_month_number(day)).or_default();
                 *count = count.saturating_add(1);
                 day = day.plus_days(1).unwrap_or(end);
             }
@@ -188,7 +188,7 @@ impl DepositRole {
 /// Returns the id of a deposit product's control account.
 pub fn deposit_control_account(product_id: u128, role: DepositRole) -> AccountId {
     let low = u128::from(product_bits(product_id)) << 8 | u128::from(role.number());
-    AccountId::new(ONES << 64 | low)
+    AccountId::new(LOW_64_BITS_MASK << 64 | low)
 }
 
 impl DepositProduct {

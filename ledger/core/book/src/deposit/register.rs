@@ -7,7 +7,7 @@
 
 mod checkpoint;
 
-use super::accruals::Accruals;
+use super::accruals::DepositAccruals;
 use super::details::DepositDetails;
 use super::index::{to_u32, to_usize};
 use super::product::DepositProduct;
@@ -23,16 +23,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The deposit is open.
-pub(crate) const OPEN: u32 = 1;
+pub(crate) const FLAG_OPEN: u32 = 1;
 /// The deposit renews at maturity.
-pub(crate) const RENEWS: u32 = 2;
+pub(crate) const FLAG_RENEWS_AT_MATURITY: u32 = 2;
 /// The deposit makes no payments until its customer reactivates it.
-pub(crate) const DORMANT: u32 = 4;
+pub(crate) const FLAG_DORMANT: u32 = 4;
 /// The opening month has already been charged for. On a closed deposit, the month of its last day has.
-pub(crate) const MONTH_CHARGED: u32 = 8;
+pub(crate) const FLAG_MONTH_CHARGED: u32 = 8;
 
 /// The wake date of a deposit for which no day-end has anything to post.
-pub(crate) const NEVER: i32 = i32::MAX;
+pub(crate) const NO_WAKE_DAY: i32 = i32::MAX;
 
 /// The stored record of a deposit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -60,7 +60,7 @@ pub struct DepositRecord {
     pub(crate) first_step: u32,
     /// The index, plus one, of the newest closing balance.
     pub(crate) last_step: u32,
-    /// The first byte holds [`OPEN`], [`RENEWS`], [`DORMANT`] and [`MONTH_CHARGED`]. From behaviour version
+    /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and [`FLAG_MONTH_CHARGED`]. From behaviour version
     /// 5, the second byte holds the truncated number of the last month with an outgoing payment, and the
     /// upper half holds that month's payment count.
     pub(crate) state: u32,
@@ -75,11 +75,11 @@ pub struct DepositRecord {
 
 impl DepositRecord {
     pub(crate) fn is_open(&self) -> bool {
-        self.state & OPEN != 0
+        self.state & FLAG_OPEN != 0
     }
 
     pub(crate) fn renews(&self) -> bool {
-        self.state & RENEWS != 0
+        self.state & FLAG_RENEWS_AT_MATURITY != 0
     }
 }
 
@@ -120,7 +120,7 @@ pub struct Deposits {
     /// Movements by value date, for deposits whose interest does not itself earn interest.
     pub(crate) value_days: ValueDays,
     /// Interest that has accrued but has not been posted.
-    pub(crate) accruals: Accruals,
+    pub(crate) accruals: DepositAccruals,
     up_to_date: UpToDateCache,
     /// The explicitly specified value dates of deposit transfers.
     specified_value_date: BTreeMap<(u32, u128), i32>,
@@ -144,13 +144,13 @@ impl Deposits {
         found.map(|(position, product)| (to_u32(position), product))
     }
 
-    pub(crate) fn version(&self, position: u32) -> &DepositProduct {
+    pub(crate) fn product_version_at(&self, position: u32) -> &DepositProduct {
         &self.versions[to_usize(position)]
     }
 
     /// Returns the 1-based version number within the version's product.
     pub(crate) fn version_number(&self, position: u32) -> u32 {
-        let id = self.version(position).id;
+        let id = self.product_version_at(position).id;
         to_u32(
             self.versions
                 .iter()
@@ -164,7 +164,7 @@ impl Deposits {
         self.versions.len()
     }
 
-    pub(crate) fn put(&mut self, product: DepositProduct) {
+    pub(crate) fn add_product_version(&mut self, product: DepositProduct) {
         self.up_to_date.invalidate_all();
         self.versions.push(product);
     }
@@ -188,7 +188,7 @@ impl Deposits {
     /// to it.
     #[inline]
     pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
-        self.up_to_date.has(slot, today) && self.sweeps.is_empty()
+        self.up_to_date.is_up_to_date(slot, today) && self.sweeps.is_empty()
     }
 
     /// Prefetches the cache entry that [`Deposits::is_up_to_date`] will read.
@@ -213,13 +213,13 @@ impl Deposits {
 
     /// Returns whether a deposit has a fixed term.
     pub(crate) fn is_term(&self, index: u32) -> bool {
-        self.version(self.record(index).version).terms.term.is_some()
+        self.product_version_at(self.record(index).version).terms.term.is_some()
     }
 
     /// Returns the maturity date of a term deposit.
     pub(crate) fn matures_on(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        match self.version(record.version).terms.term? {
+        match self.product_version_at(record.version).terms.term? {
             Term::Months(months) => day(record.opened_on).plus_months(i32::from(months)),
             Term::MaturesOn(matures_on) => Some(matures_on),
         }
@@ -251,10 +251,10 @@ impl Deposits {
         self.of_account[slot] = index.saturating_add(1);
         self.up_to_date.remove(record.account);
         self.accruals.enqueue(index);
-        if record.wakes_on != NEVER {
+        if record.wakes_on != NO_WAKE_DAY {
             self.wakes.insert((record.wakes_on, index));
         }
-        if record.dormant_on != 0 && record.state & DORMANT == 0 {
+        if record.dormant_on != 0 && record.state & FLAG_DORMANT == 0 {
             self.dormancy_checks.insert((record.dormant_on, index));
         }
     }
@@ -291,10 +291,10 @@ impl Deposits {
 
     /// Takes the first deposit that is due to wake by the given day. It does not wake again until
     /// [`Deposits::wake_on`] reschedules it.
-    pub(crate) fn wake(&mut self, by: Day) -> Option<u32> {
+    pub(crate) fn pop_due_deposit(&mut self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number())?;
         let (_, index) = self.wakes.pop_first()?;
-        self.record_mut(index).wakes_on = NEVER;
+        self.record_mut(index).wakes_on = NO_WAKE_DAY;
         Some(index)
     }
 
@@ -305,12 +305,12 @@ impl Deposits {
 
     pub(crate) fn wake_on(&mut self, index: u32, on: Option<Day>) {
         let before = self.record(index).wakes_on;
-        if before != NEVER {
+        if before != NO_WAKE_DAY {
             self.wakes.remove(&(before, index));
         }
-        let on = on.map_or(NEVER, Day::number);
+        let on = on.map_or(NO_WAKE_DAY, Day::number);
         self.record_mut(index).wakes_on = on;
-        if on != NEVER {
+        if on != NO_WAKE_DAY {
             self.wakes.insert((on, index));
         }
     }
@@ -344,7 +344,7 @@ impl Deposits {
     /// Returns the open savings accounts of a product.
     pub(crate) fn open_savings_accounts_of(&self, id: u128) -> Vec<u32> {
         let is_match = |index: &u32| {
-            let product = self.version(self.record(*index).version);
+            let product = self.product_version_at(self.record(*index).version);
             self.record(*index).is_open() && product.id == id && product.terms.term.is_none()
         };
         (0..to_u32(self.records.len())).filter(is_match).collect()
@@ -393,12 +393,12 @@ impl Deposits {
     }
 
     /// Adds an amount to the closing balances of a range of past days.
-    pub(crate) fn shift(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
+    pub(crate) fn adjust_past_balances(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
         if from >= to || amount == 0 {
             return;
         }
         let since = day(self.record(index).since);
-        let mut steps = self.balances(index, 0);
+        let mut steps = self.earning_balances_by_day(index, 0);
         steps.pop();
         let ends = steps.iter().skip(1).map(|(on, _)| *on).chain([since]);
         let mut shifted: Vec<(Day, i128)> = Vec::with_capacity(steps.len().saturating_add(2));
@@ -435,12 +435,12 @@ impl Deposits {
 
     /// Resets the accrual totals and requeues all deposits.
     pub(crate) fn reset_accruals(&mut self) {
-        self.accruals = Accruals::default();
+        self.accruals = DepositAccruals::default();
         (0..to_u32(self.records.len())).for_each(|index| self.accruals.enqueue(index));
     }
 
     /// Returns the interest-earning balance from each day onwards, ending with the account's current balance.
-    pub(crate) fn balances(&self, index: u32, present: i128) -> Vec<(Day, i128)> {
+    pub(crate) fn earning_balances_by_day(&self, index: u32, present: i128) -> Vec<(Day, i128)> {
         let record = self.record(index);
         let mut balances = Vec::new();
         let mut next = record.first_step;

@@ -11,7 +11,7 @@
 
 mod register;
 
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -122,23 +122,23 @@ impl Sweeps {
         Some((index, *entry))
     }
 
-    pub(crate) fn write(&self, writer: &mut Writer) {
-        writer.optional(self.through, Writer::day);
+    pub(crate) fn write(&self, writer: &mut FieldWriter) {
+        writer.optional(self.through, FieldWriter::day);
         writer.u32(u32::try_from(self.by_deposit.len()).unwrap_or(u32::MAX));
         for (index, entry) in &self.by_deposit {
             writer.u32(*index);
             writer.u32(entry.to);
             writer.sweep(&entry.sweep);
-            writer.optional(entry.check_on, Writer::day);
+            writer.optional(entry.check_on, FieldWriter::day);
         }
     }
 
-    pub(crate) fn read(reader: &mut Reader<'_>) -> Option<Self> {
-        let through = reader.optional(Reader::day)?;
+    pub(crate) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
+        let through = reader.optional(FieldReader::day)?;
         let mut sweeps = Self::default();
         for _ in 0..reader.u32()? {
             let (index, to) = (reader.u32()?, reader.u32()?);
-            let (sweep, check_on) = (reader.sweep()?, reader.optional(Reader::day)?);
+            let (sweep, check_on) = (reader.sweep()?, reader.optional(FieldReader::day)?);
             sweeps.insert(index, SweepEntry { sweep, to, check_on });
         }
         sweeps.through = through;

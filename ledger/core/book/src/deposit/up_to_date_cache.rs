@@ -24,7 +24,7 @@ pub(crate) struct UpToDateCache {
 impl UpToDateCache {
     /// Returns whether an account's record is up to date for `today`.
     #[inline]
-    pub(crate) fn has(&self, slot: AccountSlot, today: Day) -> bool {
+    pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
         self.day == Some(today) && self.generations.get(slot_to_index(slot)) == Some(&self.generation)
     }
 
@@ -69,17 +69,24 @@ mod tests {
         let (one, other) = (AccountSlot::new(3), AccountSlot::new(7));
         let day = |number| Day::from_number(number).unwrap();
         let mut cache = UpToDateCache::default();
-        assert!(!cache.has(one, day(1)));
+        assert!(!cache.is_up_to_date(one, day(1)));
         cache.insert(one, day(1));
         cache.insert(other, day(1));
-        assert!(cache.has(one, day(1)) && !cache.has(one, day(2)));
+        assert!(cache.is_up_to_date(one, day(1)) && !cache.is_up_to_date(one, day(2)));
         cache.remove(one);
-        assert!(!cache.has(one, day(1)) && cache.has(other, day(1)));
+        assert!(!cache.is_up_to_date(one, day(1)) && cache.is_up_to_date(other, day(1)));
         cache.insert(one, day(2));
-        assert!(cache.has(one, day(2)) && !cache.has(other, day(2)) && !cache.has(other, day(1)));
+        assert!(
+            cache.is_up_to_date(one, day(2))
+                && !cache.is_up_to_date(other, day(2))
+                && !cache.is_up_to_date(other, day(1))
+        );
         for _ in 0..=u16::MAX {
             cache.invalidate_all();
-            assert!(!cache.has(one, day(2)), "entries must not become valid again when the generation wraps");
+            assert!(
+                !cache.is_up_to_date(one, day(2)),
+                "entries must not become valid again when the generation wraps"
+            );
         }
     }
 }

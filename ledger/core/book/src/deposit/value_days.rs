@@ -1,4 +1,4 @@
-//! Per-day value date history of deposits, from which [`PaidInterest`] is restored. One record per deposit,
+//! Per-day value date history of deposits, from which [`NonEarningInterestState`] is restored. One record per deposit,
 //! in a separate paged table.
 //!
 //! A day takes four to eight bytes, so a record holds a hundred days or more. When it is full, its oldest
@@ -8,7 +8,7 @@
 //! table.
 
 use super::index::{to_u32, to_usize};
-use super::paid_interest::{PaidInterest, ValueDay, interest_drawn, merge_oldest};
+use super::paid_interest::{NonEarningInterestState, ValueDateChanges, interest_drawn, merge_oldest};
 use crate::pages::{PagedTable, per_page};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +87,7 @@ fn zigzag_decode(number: u128) -> i128 {
 
 /// Encodes each day as the delta from the previous day, with two bits that indicate which of its amounts
 /// follow.
-fn pack(days: &[ValueDay]) -> Vec<u8> {
+fn pack(days: &[ValueDateChanges]) -> Vec<u8> {
     let (mut bytes, mut previous) = (Vec::with_capacity(DAYS_BYTES_MAX), 0_i32);
     for day in days {
         let delta = day.on.number().wrapping_sub(previous).cast_unsigned();
@@ -101,7 +101,7 @@ fn pack(days: &[ValueDay]) -> Vec<u8> {
     bytes
 }
 
-fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDay>> {
+fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDateChanges>> {
     let (mut days, mut previous) = (Vec::new(), 0_i32);
     while !bytes.is_empty() {
         let header = read_varint(&mut bytes)?;
@@ -109,13 +109,13 @@ fn unpack(mut bytes: &[u8]) -> Option<Vec<ValueDay>> {
         let mut amount =
             |bit: u128| if header & bit == 0 { Some(0) } else { read_varint(&mut bytes).map(zigzag_decode) };
         let (moved, posted) = (amount(1)?, amount(2)?);
-        days.push(ValueDay { on: Day::from_number(previous)?, net_movement: moved, posted });
+        days.push(ValueDateChanges { on: Day::from_number(previous)?, net_movement: moved, posted });
     }
     Some(days)
 }
 
 impl PackedDays {
-    fn from_paid_interest(index: u32, paid: &PaidInterest) -> Self {
+    fn from_paid_interest(index: u32, paid: &NonEarningInterestState) -> Self {
         let mut days = paid.days.clone();
         let mut bytes = pack(&days);
         while bytes.len() > DAYS_BYTES_MAX {
@@ -134,10 +134,10 @@ impl PackedDays {
         packed
     }
 
-    fn read(&self) -> Option<PaidInterest> {
+    fn read(&self) -> Option<NonEarningInterestState> {
         let days = unpack(self.days.get(..usize::from(self.len))?)?;
         let (on, reversals) = (Day::from_number(self.on)?, Vec::new());
-        Some(PaidInterest { days, on, opening: self.opening, idle: self.idle, reversals })
+        Some(NonEarningInterestState { days, on, opening: self.opening, idle: self.idle, reversals })
     }
 }
 
@@ -180,7 +180,7 @@ impl ValueDays {
     }
 
     /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
-    pub(crate) fn idle(&self, index: u32, balance: i128) -> Option<i128> {
+    pub(crate) fn non_earning_amount(&self, index: u32, balance: i128) -> Option<i128> {
         let PackedDays { opening, idle, .. } = self.record(index)?;
         Some(idle.saturating_sub(interest_drawn(*idle, balance.saturating_sub(*opening))))
     }
@@ -190,7 +190,7 @@ impl ValueDays {
         self.record(index).is_some_and(|record| record.on < today.number())
     }
 
-    pub(crate) fn get(&self, index: u32) -> Option<PaidInterest> {
+    pub(crate) fn get(&self, index: u32) -> Option<NonEarningInterestState> {
         self.record(index)?.read()
     }
 
@@ -200,7 +200,7 @@ impl ValueDays {
     }
 
     /// Stores a deposit's state.
-    pub(crate) fn insert(&mut self, index: u32, paid: &PaidInterest) {
+    pub(crate) fn insert(&mut self, index: u32, paid: &NonEarningInterestState) {
         let record = PackedDays::from_paid_interest(index, paid);
         if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free.pop_first()) {
             *self.table.get_mut(to_usize(number)) = record;
@@ -230,11 +230,11 @@ mod tests {
     #[test]
     fn days_round_trip_for_any_amount() {
         let amounts = [0, 1, -1, 63, -64, 64, 300_000, -30_000_000, i128::MAX, i128::MIN];
-        let days: Vec<ValueDay> = amounts
+        let days: Vec<ValueDateChanges> = amounts
             .iter()
             .zip(amounts.iter().rev())
             .zip(1..)
-            .map(|((moved, posted), number)| ValueDay {
+            .map(|((moved, posted), number)| ValueDateChanges {
                 on: day(20_000 + number * number * number),
                 net_movement: *moved,
                 posted: *posted,
@@ -248,11 +248,11 @@ mod tests {
 
     #[test]
     fn oldest_days_are_merged_when_record_is_full() {
-        let mut paid = PaidInterest::new(day(20_000), 1_000_000, 0);
+        let mut paid = NonEarningInterestState::new(day(20_000), 1_000_000, 0);
         let mut all = ValueDays::default();
         for number in 20_001..22_000 {
             // Withdraws the interest that was posted the day before.
-            paid.begin(day(number), 1_000_000);
+            paid.advance_to_day(day(number), 1_000_000);
             paid.post(day(number), 1_000_001, 1);
             all.insert(7, &paid);
             let stored = all.get(7).unwrap();
@@ -260,15 +260,15 @@ mod tests {
             paid = stored;
         }
         assert!(paid.days.len() > 100, "{}", paid.days.len());
-        let idle = paid.idle(1_000_000);
-        assert_eq!(all.idle(7, 1_000_000), Some(idle));
+        let idle = paid.non_earning_amount(1_000_000);
+        assert_eq!(all.non_earning_amount(7, 1_000_000), Some(idle));
         let no_change = super::super::paid_interest::ValueDateChange::default();
-        assert_eq!(paid.corrected(1_000_000, &no_change, &[]).0.idle(1_000_000), idle);
+        assert_eq!(paid.corrected(1_000_000, &no_change, &[]).0.non_earning_amount(1_000_000), idle);
     }
 
     #[test]
     fn records_of_closed_deposits_are_reused() {
-        let paid = |amount| PaidInterest::new(day(20_000), amount, 0);
+        let paid = |amount| NonEarningInterestState::new(day(20_000), amount, 0);
         let mut all = ValueDays::default();
         for index in 0..300 {
             all.insert(index, &paid(i128::from(index)));

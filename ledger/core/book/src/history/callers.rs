@@ -3,7 +3,7 @@
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::callers::{CALLER_RECORD_INTERVAL, Callers, NAME_MAX, RecordedCallers, caller_before};
+use crate::callers::{CALLER_RECORD_INTERVAL, CallerTrackingState, NAME_MAX, RecordedCallers, caller_before};
 use crate::non_money::CALLER_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
@@ -42,7 +42,7 @@ impl Book {
     /// caller.
     #[inline]
     pub(crate) fn record_caller(&mut self) {
-        let Callers { current: current_caller, recorded } = &self.callers;
+        let CallerTrackingState { current: current_caller, recorded } = &self.callers;
         let Some(since) = recorded.since else { return };
         if *current_caller == recorded.name {
             let distance = self.tail.next_number().get().saturating_sub(recorded.told_at.get());

@@ -25,7 +25,7 @@ impl Book {
     fn write_non_money(&mut self, non_money: &NonMoneyRecord) {
         assert!(non_money.body.len() <= BODY_MAX, "a single-event command fits in a non-money record");
         let timestamp = self.tail.last_transfer_timestamp();
-        for record in non_money.records(timestamp) {
+        for record in non_money.to_journal_records(timestamp) {
             self.tail.reserve_record();
             self.tail.push(&record, [NO_SLOT, NO_SLOT]);
         }
@@ -163,7 +163,7 @@ impl Book {
         if self.loans.days.today().is_some_and(|today| day <= today) {
             return;
         }
-        self.loans.days.begin(day, last_before);
+        self.loans.days.begin_business_day(day, last_before);
         let closed = day.plus_days(-1).unwrap_or(day);
         let through = BusinessDate::new(closed.number());
         self.write_non_money(&NonMoneyRecord {

@@ -2,14 +2,20 @@
 
 use super::contract::Contract;
 use super::money::Money;
-use super::rational::{exact, integer, ratio};
+use super::rational::{integer_to_rational, money_to_rational, ratio};
 use fen_terms::{Accruing, Day, DayCount, Factor, Percent, Rate, RateBasis, Span};
 use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
 /// Returns the interest per unit of principal for days within a period.
-pub(crate) fn factor(contract: &Contract, rate: Rate, span: &Span, from: Day, to: Day) -> BigRational {
-    accruing(contract, rate).factor(span, from, to).to_rational()
+pub(crate) fn interest_factor(
+    contract: &Contract,
+    rate: Rate,
+    span: &Span,
+    from: Day,
+    to: Day,
+) -> BigRational {
+    accrual_parameters(contract, rate).factor(span, from, to).to_rational()
 }
 
 /// An exact interest amount with no intermediate rounding. Uses machine integers as long as the value fits.
@@ -40,14 +46,14 @@ impl From<Money> for ExactInterest {
     fn from(money: Money) -> Self {
         match u128::try_from(money.get()) {
             Ok(numerator) => Self { numerator, ..Self::default() },
-            Err(_) => Self::from(exact(money)),
+            Err(_) => Self::from(money_to_rational(money)),
         }
     }
 }
 
 impl ExactInterest {
     /// Adds another exact amount.
-    pub(crate) fn include(&mut self, other: Self) {
+    pub(crate) fn add_exact(&mut self, other: Self) {
         self.add_fraction(other.numerator, other.denominator);
         if let Some(overflow) = other.overflow {
             self.add_overflow(overflow);
@@ -59,14 +65,14 @@ impl ExactInterest {
         if amount.is_zero() {
             return self;
         }
-        Self::from((self.to_rational() - exact(amount)).max(BigRational::zero()))
+        Self::from((self.to_rational() - money_to_rational(amount)).max(BigRational::zero()))
     }
 
     /// Adds the interest on a positive amount.
     pub(crate) fn add(&mut self, sum: Money, factor: Factor) {
         match sum.to_amount().get().checked_mul(factor.numerator()) {
             Some(numerator) => self.add_fraction(numerator, factor.denominator()),
-            None => self.add_overflow(exact(sum) * factor.to_rational()),
+            None => self.add_overflow(money_to_rational(sum) * factor.to_rational()),
         }
     }
 
@@ -107,23 +113,25 @@ impl ExactInterest {
 }
 
 /// Returns a loan's accrual parameters at the given rate.
-pub(crate) fn accruing(contract: &Contract, rate: Rate) -> Accruing {
+pub(crate) fn accrual_parameters(contract: &Contract, rate: Rate) -> Accruing {
     Accruing { rate, day_count: contract.terms.day_count, accrual: contract.terms.accrual }
 }
 
 /// Returns the interest per unit of overdue principal, which always accrues daily.
-pub(crate) fn late_factor(contract: &Contract, rate: &Rate, from: Day, to: Day) -> BigRational {
+pub(crate) fn overdue_interest_factor(contract: &Contract, rate: &Rate, from: Day, to: Day) -> BigRational {
     if to <= from {
         return BigRational::zero();
     }
-    let percent = ratio(rate.percent.numerator(), rate.percent.denominator()) / integer(100);
+    let percent = ratio(rate.percent.numerator(), rate.percent.denominator()) / integer_to_rational(100);
     match rate.basis {
-        RateBasis::Daily => percent * integer(from.days_until(to)),
+        RateBasis::Daily => percent * integer_to_rational(from.days_until(to)),
         RateBasis::Annual => match contract.terms.day_count {
             DayCount::Thirty360 | DayCount::BondBasis | DayCount::EurobondBasis => {
-                percent * integer(from.days_until(to)) / integer(360)
+                percent * integer_to_rational(from.days_until(to)) / integer_to_rational(360)
             }
-            DayCount::Thirty365 => percent * integer(from.days_until(to)) / integer(365),
+            DayCount::Thirty365 => {
+                percent * integer_to_rational(from.days_until(to)) / integer_to_rational(365)
+            }
             day_count @ (DayCount::Actual365
             | DayCount::Actual360
             | DayCount::ActualActual
@@ -152,7 +160,8 @@ pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
         let rounded = i128::try_from(hundredfold.div_ceil(denominator));
         return Money::new(rounded.expect("a share of an amount does not exceed the amount"));
     }
-    let share = exact(principal) * ratio(rate.numerator(), rate.denominator()) / integer(100);
+    let share =
+        money_to_rational(principal) * ratio(rate.numerator(), rate.denominator()) / integer_to_rational(100);
     Money::new(share.ceil().to_integer().to_i128().expect("a share of an amount does not exceed the amount"))
 }
 

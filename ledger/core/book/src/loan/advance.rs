@@ -103,7 +103,7 @@ impl LoanLifecycle<'_> {
             }
         }
         rest = self.pay_in_advance(rest, advance.order.unwrap_or(self.contract.in_advance), effect);
-        self.pay(rest, on, InAdvance::NextInstalments, effect)
+        self.allocate_payment(rest, on, InAdvance::NextInstalments, effect)
     }
 
     /// Applies interest that was paid for future days to the principal, and then to the other amounts due, because

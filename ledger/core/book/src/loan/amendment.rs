@@ -53,7 +53,7 @@ impl LoanLifecycle<'_> {
     /// Rolls a due date to a business day after the previous due date or the disbursement. If the holiday
     /// convention does not give such a day, uses the first business day after `previous`.
     pub(super) fn rolled_due_date_after(&self, day: Day, previous: Day) -> Day {
-        let rolled = self.rolled(day);
+        let rolled = self.rolled_to_business_day(day);
         match &self.contract.holidays {
             Some(holidays) if rolled <= previous && self.event_behaviour.separates_rolled_due_dates() => {
                 holidays.business_day_after(previous)

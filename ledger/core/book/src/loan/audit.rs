@@ -10,7 +10,7 @@ use super::loans::Loans;
 use super::money::Money;
 use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
-use super::unbilled::{Accruals, Unbilled};
+use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use fen_terms::Day;
 use num_traits::Zero;
@@ -20,21 +20,21 @@ use std::panic::resume_unwind;
 use std::thread;
 
 /// The maximum number of threads that sum loans, and the minimum number of loans per thread.
-const THREADS_MAX: usize = 8;
+const AUDIT_THREADS_MAX: usize = 8;
 const LOANS_PER_THREAD_MIN: usize = 20_000;
 
 /// Totals over a product's loans.
 #[derive(Default)]
-struct ProductSums {
+struct ProductLoanTotals {
     posted: Position,
     exposure: Money,
     /// The number of borrowers with a list of open loans, and the total of those loans.
     borrowers: u32,
     listed: Money,
-    earning: Accruals,
+    earning: ProductUnbilledInterest,
 }
 
-impl ProductSums {
+impl ProductLoanTotals {
     fn include(&mut self, other: &Self) {
         self.posted.add(&other.posted);
         self.exposure += other.exposure;
@@ -56,9 +56,9 @@ impl Loans {
     /// uses all CPUs.
     pub fn audit_sums(&self, accounts: &Accounts) -> Vec<String> {
         let mut errors = Vec::new();
-        let mut sums = self.sums(accounts);
+        let mut sums = self.totals_by_product(accounts);
         for (id, shelf) in &self.products {
-            let ProductSums { posted: mut sum, exposure, borrowers, listed, earning } =
+            let ProductLoanTotals { posted: mut sum, exposure, borrowers, listed, earning } =
                 sums.remove(id).unwrap_or_default();
             if exposure != shelf.exposure || listed != exposure || borrowers != shelf.borrowers {
                 errors.push(format!("product {id}: exposure does not match its loans"));
@@ -71,7 +71,7 @@ impl Loans {
             sum[Role::InterestAccrued] += stored.posted + stored.posted_for_moved_loans;
             sum[Role::InterestIncome] -= stored.posted + stored.posted_for_moved_loans;
             for role in Role::ALL {
-                let control_balance = balance(accounts, *id, *role);
+                let control_balance = control_account_balance(accounts, *id, *role);
                 if sum[*role] != shelf.posted[*role]
                     || control_balance != Some(sum[*role] + shelf.settled[*role])
                 {
@@ -88,9 +88,9 @@ impl Loans {
     }
 
     /// Returns the loan totals for each product.
-    fn sums(&self, accounts: &Accounts) -> BTreeMap<ProductId, ProductSums> {
+    fn totals_by_product(&self, accounts: &Accounts) -> BTreeMap<ProductId, ProductLoanTotals> {
         let loans = self.register.len();
-        let threads = thread::available_parallelism().map_or(1, NonZero::get).min(THREADS_MAX);
+        let threads = thread::available_parallelism().map_or(1, NonZero::get).min(AUDIT_THREADS_MAX);
         let loans_per_thread = loans.div_ceil(threads).max(LOANS_PER_THREAD_MIN);
         let mut sums = BTreeMap::new();
         thread::scope(|scope| {
@@ -103,7 +103,7 @@ impl Loans {
                 .collect();
             for worker in workers {
                 for (id, other) in worker.join().unwrap_or_else(|panic| resume_unwind(panic)) {
-                    sums.entry(id).or_insert_with(ProductSums::default).include(&other);
+                    sums.entry(id).or_insert_with(ProductLoanTotals::default).include(&other);
                 }
             }
         });
@@ -114,19 +114,21 @@ impl Loans {
         &self,
         slots: impl Iterator<Item = LoanSlot>,
         accounts: &Accounts,
-    ) -> BTreeMap<ProductId, ProductSums> {
-        let mut sums: BTreeMap<ProductId, ProductSums> = BTreeMap::new();
+    ) -> BTreeMap<ProductId, ProductLoanTotals> {
+        let mut sums: BTreeMap<ProductId, ProductLoanTotals> = BTreeMap::new();
         for slot in slots {
             let record = self.register.record(slot);
             let (posted, unbilled) = self.posted_state(slot, accounts);
             let sum = sums.entry(self.register.agreement(slot).product_id).or_default();
             sum.posted.add(&posted);
-            sum.exposure += record.owed();
+            sum.exposure += record.principal_towards_limits();
             if !record.has_moved_away() {
-                sum.earning.replace(&Unbilled::default(), &unbilled);
+                sum.earning.replace(&UnbilledAccrual::default(), &unbilled);
             }
             // Count each borrower's list once, at its first loan.
-            if record.owed().is_positive() && self.register.is_first_of_borrower(slot, accounts) {
+            if record.principal_towards_limits().is_positive()
+                && self.register.is_first_of_borrower(slot, accounts)
+            {
                 let borrower = self.register.borrower(slot, accounts);
                 sum.borrowers = sum.borrowers.saturating_add(1);
                 sum.listed += self.register.owed_by(borrower, accounts).unwrap_or_default();
@@ -136,12 +138,12 @@ impl Loans {
     }
 
     /// Returns a loan's posted position and unbilled interest without folding its events, unless it is retired.
-    pub(crate) fn posted_state(&self, slot: LoanSlot, accounts: &Accounts) -> (Position, Unbilled) {
+    pub(crate) fn posted_state(&self, slot: LoanSlot, accounts: &Accounts) -> (Position, UnbilledAccrual) {
         let Some(mut run) = self.register.compact_loan(slot) else {
             let loan = self.loan_at(slot, accounts);
             return (loan.posted, loan.unbilled.clone());
         };
-        let posted = run.position();
+        let posted = run.control_account_position();
         // During day-end, a loan may be ahead of the business date.
         run.advance_to(self.today().max(self.register.record(slot).as_of()));
         (posted, run.unbilled())
@@ -197,15 +199,15 @@ impl Loans {
 
 /// Returns whether two representations of a loan's unbilled interest give the same amount on two sample days.
 /// Their lines may differ.
-fn same_accrual(one: &Unbilled, other: &Unbilled, as_of: Day) -> bool {
-    let mut difference = Accruals::default();
+fn same_accrual(one: &UnbilledAccrual, other: &UnbilledAccrual, as_of: Day) -> bool {
+    let mut difference = ProductUnbilledInterest::default();
     difference.replace(one, other);
     let is_zero_after = |days| difference.exact_as_of(as_of.plus_days(days).unwrap_or(as_of)).is_zero();
     difference.is_idle() || [1, 11].into_iter().all(is_zero_after)
 }
 
 /// Returns debits minus credits of a control account, whose turnover may exceed the bounds of a single loan.
-fn balance(accounts: &Accounts, product: u128, role: Role) -> Option<Money> {
+fn control_account_balance(accounts: &Accounts, product: u128, role: Role) -> Option<Money> {
     let account = accounts.get(accounts.slot_of(control_account(product, role))?);
     let debits = i128::try_from(account.debits_posted.get()).ok()?;
     let credits = i128::try_from(account.credits_posted.get()).ok()?;

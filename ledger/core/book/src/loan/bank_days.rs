@@ -52,7 +52,7 @@ pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
 impl BankDays {
     /// Starts a day. Timestamps after `last_before` belong to it. Does nothing if the day has already
     /// started.
-    pub(crate) fn begin(&mut self, day: Day, last_before: Timestamp) {
+    pub(crate) fn begin_business_day(&mut self, day: Day, last_before: Timestamp) {
         if let Some((newest, timestamp)) = self.starts.last() {
             if day <= *newest {
                 return;
@@ -142,10 +142,10 @@ mod tests {
     #[test]
     fn a_day_ends_where_the_next_begins() {
         let mut days = BankDays::default();
-        days.begin(day("2026-03-02"), Timestamp::new(100));
-        days.begin(day("2026-03-03"), Timestamp::new(250));
-        days.begin(day("2026-03-03"), Timestamp::new(900));
-        days.begin(day("2026-03-06"), Timestamp::new(400));
+        days.begin_business_day(day("2026-03-02"), Timestamp::new(100));
+        days.begin_business_day(day("2026-03-03"), Timestamp::new(250));
+        days.begin_business_day(day("2026-03-03"), Timestamp::new(900));
+        days.begin_business_day(day("2026-03-06"), Timestamp::new(400));
         let now = Timestamp::new(1_000);
         assert_eq!(days.close_of(day("2026-03-02"), now), Some(Timestamp::new(250)));
         assert_eq!(days.close_of(day("2026-03-03"), now), Some(Timestamp::new(400)));
@@ -163,7 +163,7 @@ mod tests {
         }
         assert_eq!(days.day_of(Timestamp::new(100)).get(), 0, "calendar date");
         let mut late = BankDays::default();
-        late.begin(day("1970-01-03"), Timestamp::new(9 * NANOSECONDS_PER_DAY));
+        late.begin_business_day(day("1970-01-03"), Timestamp::new(9 * NANOSECONDS_PER_DAY));
         let before = Timestamp::new(8 * NANOSECONDS_PER_DAY);
         assert_eq!(late.day_of(before).get(), 1, "the day before the first, regardless of the calendar");
         assert_eq!(late.close_of(day("1970-01-02"), now), Some(Timestamp::new(9 * NANOSECONDS_PER_DAY)));
@@ -177,7 +177,7 @@ mod tests {
         assert_eq!(boundary(&days, "1970-01-04"), midnight);
         assert_eq!(boundary(&days, "1970-01-03"), noon, "not the current calendar date");
         let (booked, before) = (Timestamp::new(midnight + 1), days.day_of(Timestamp::new(midnight + 1)));
-        days.begin(day("1970-01-04"), Timestamp::new(midnight));
+        days.begin_business_day(day("1970-01-04"), Timestamp::new(midnight));
         assert_eq!(days.day_of(booked), before);
         assert_eq!(boundary(&days, "1970-01-04"), noon, "only the first day starts at midnight");
     }

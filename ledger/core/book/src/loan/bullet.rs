@@ -14,14 +14,14 @@ use fen_terms::{Amortisation, InterestMethod, Period, Share, Span};
 
 /// How a bullet loan's interest is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum BulletInterest {
+pub(super) enum BulletInterestMethod {
     /// A fixed amount that accrues evenly.
     Fixed,
     /// Daily on the outstanding balance. Never reverts to fixed.
     Daily,
 }
 
-impl BulletInterest {
+impl BulletInterestMethod {
     /// Returns the initial method for a loan.
     pub(super) fn initial(contract: &Contract) -> Self {
         let follows_balance = contract.interest_on == InterestOn::Balance && supports_daily_accrual(contract);
@@ -45,13 +45,13 @@ fn merge_spans(first: Span, second: Span) -> Span {
         let every = first.every.checked_add(second.every)?;
         (first.unit == second.unit).then_some(Period { unit: first.unit, every })
     });
-    let thirty_days = sum(first.thirty_days, second.thirty_days);
+    let thirty_days = add_fractions(first.thirty_days, second.thirty_days);
     Span { from: first.from, due: second.due, charged, thirty_days }
 }
 
 /// Adds two fractions, in lowest terms. Denominators are month lengths in days, so their least common
 /// multiple is small.
-fn sum(one: Share, other: Share) -> Share {
+fn add_fractions(one: Share, other: Share) -> Share {
     let to_ratio = |share: Share| num_rational::Ratio::new(share.numerator, share.denominator);
     let sum = num_traits::CheckedAdd::checked_add(&to_ratio(one), &to_ratio(other));
     let sum = sum.expect("a loan's days are bounded");

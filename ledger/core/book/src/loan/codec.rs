@@ -4,12 +4,12 @@
 use super::allocation::{Direction, InAdvance};
 use super::classes::Class;
 use super::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
-use super::event::{ChargeKind, DebtKind};
+use super::event::{ChargeKind, WaivedDebtKind};
 use super::holidays::Roll;
 use super::money::{MONEY_MAX, Money};
-use super::order::{DISBURSE, Facts, LoanAction, LoanOrder, OPEN_LINE, Opening};
+use super::order::{Facts, LoanAction, LoanOrder, Opening, TAG_DISBURSE, TAG_OPEN_CREDIT_LINE};
 use super::product::{LineKind, SpecifiedTerms};
-use crate::codec::{Reader, Writer, choices};
+use crate::codec::{FieldReader, FieldWriter, choices};
 use crate::quantity::Amount;
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, Grace, InterestMethod, LaterDraws, PERIODS_MAX, Period,
@@ -31,13 +31,13 @@ choices! {
 /// Implements the codec for enums that are stored as their index in `ALL`.
 macro_rules! indexed_choices {
     ($($name:ident: $choice:ty;)*) => {
-        impl Writer {
+        impl FieldWriter {
             $(pub(crate) fn $name(&mut self, value: $choice) {
                 let place = <$choice>::ALL.iter().position(|choice| *choice == value);
                 self.u8(place.and_then(|place| u8::try_from(place).ok()).unwrap_or(0));
             })*
         }
-        impl Reader<'_> {
+        impl FieldReader<'_> {
             $(pub(crate) fn $name(&mut self) -> Option<$choice> {
                 <$choice>::ALL.get(usize::from(self.u8()?)).copied()
             })*
@@ -53,13 +53,13 @@ indexed_choices! {
     settlement_day: SettlementDay;
     down_payment_from: DownPaymentFrom;
     charge_kind: ChargeKind;
-    debt_kind: DebtKind;
+    debt_kind: WaivedDebtKind;
     line_kind: LineKind;
     roll: Roll;
     class: Class;
 }
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn money(&mut self, value: Money) {
         self.u128(value.or_zero().to_amount().get());
     }
@@ -124,7 +124,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn money(&mut self) -> Option<Money> {
         Some(self.u128()?)
             .filter(|minor| *minor <= MONEY_MAX)
@@ -188,7 +188,7 @@ impl Reader<'_> {
     pub(crate) fn order(&mut self) -> Option<LoanOrder> {
         let (id, loan_id, effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let number = self.u16()?;
-        Some(LoanOrder { id, loan_id, effective_on, act: self.operation(number)? })
+        Some(LoanOrder { id, loan_id, effective_on, act: self.loan_action(number)? })
     }
 
     /// Returns a command's id and the id of the event that it reverses, if any. The other fields are parsed
@@ -197,12 +197,12 @@ impl Reader<'_> {
         let (id, _loan_id, _effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let reversed_id = match self.u16()? {
             // These are the most common operations, and boxing them would double the cost.
-            OPEN_LINE | DISBURSE => {
+            TAG_OPEN_CREDIT_LINE | TAG_DISBURSE => {
                 drop(self.opening()?);
                 None
             }
             number => {
-                let operation = self.operation(number)?;
+                let operation = self.loan_action(number)?;
                 if let LoanAction::Reverse { event_id } = operation { Some(event_id) } else { None }
             }
         };

@@ -9,7 +9,7 @@ use super::product::Product;
 use super::product_status::ProductStatus;
 use super::status::LoanStatus;
 pub use super::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::outcome::Outcome;
 use crate::quantity::{BusinessDate, TransferId};
 
@@ -61,7 +61,7 @@ pub enum LoanReply {
 impl LoanCommand {
     /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         match self {
             Self::PutProduct(product) => {
                 writer.u8(KIND_PRODUCT);
@@ -107,7 +107,7 @@ impl LoanCommand {
             let all = orders.by_ref().collect();
             return orders.is_at_end().then_some(Self::Orders(all));
         }
-        let mut reader = Reader::new(body);
+        let mut reader = FieldReader::new(body);
         let command = match (reader.u8()?, reader.u32()?) {
             (KIND_PRODUCT, 1) => Self::PutProduct(Box::new(reader.product()?)),
             (KIND_DAY_END, 1) => {
@@ -131,7 +131,7 @@ impl LoanCommand {
     /// Returns the number of events in an encoded command and the timestamps that they need, or zeros if it
     /// is not a command.
     pub(crate) fn event_and_timestamp_counts(body: &[u8]) -> (usize, usize) {
-        let mut reader = Reader::new(body);
+        let mut reader = FieldReader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let timestamps = match kind {
@@ -154,14 +154,14 @@ fn decode_error(body: &[u8]) -> String {
 
 /// An iterator that lazily decodes the events of a command.
 pub(crate) struct LoanOrderDecoder<'a> {
-    reader: Reader<'a>,
+    reader: FieldReader<'a>,
     remaining: u32,
 }
 
 impl<'a> LoanOrderDecoder<'a> {
     /// Creates the iterator. Returns `None` if the bytes are another kind of command or invalid.
     pub(crate) fn of(body: &'a [u8]) -> Option<Self> {
-        let mut reader = Reader::new(body);
+        let mut reader = FieldReader::new(body);
         let (kind, remaining) = (reader.u8()?, reader.u32()?);
         (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX)
             .then_some(Self { reader, remaining })

@@ -1,7 +1,7 @@
 //! The contract of one loan: the product's terms combined with the loan's own.
 
 use super::allocation::{Allocation, InAdvance};
-use super::conversion::{from_terms, to_terms};
+use super::conversion::{from_schedule_money, to_schedule_money};
 use super::fees::Fees;
 use super::holidays::Holidays;
 use super::money::{Money, Parts};
@@ -98,11 +98,11 @@ pub struct Contract {
 
 impl Contract {
     /// Returns the amounts withheld from a draw: its fee, and its down payment if the contract withholds it.
-    pub fn withheld(&self, drawn: Money) -> Parts {
+    pub fn withheld_from_draw(&self, drawn: Money) -> Parts {
         let principal = match self.down_payment_from {
             DownPaymentFrom::Repayment => Money::ZERO,
             DownPaymentFrom::Draw => {
-                self.terms.down_payment_of(to_terms(drawn)).map_or(Money::ZERO, from_terms)
+                self.terms.down_payment_of(to_schedule_money(drawn)).map_or(Money::ZERO, from_schedule_money)
             }
         };
         let fees = self.fees.of_draw(drawn, &self.terms.rounding).min(drawn - principal);

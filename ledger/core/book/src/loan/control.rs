@@ -6,7 +6,7 @@
 
 use super::money::Money;
 use super::product::{FUNDERS_MAX, ProductId};
-use crate::bank_ids::ONES;
+use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::quantity::{AccountId, AccountSlot};
 use core::ops::{Index, IndexMut};
 use fen_terms::named;
@@ -103,7 +103,7 @@ pub fn product_bits(product: ProductId) -> u64 {
 /// Returns the id of a product's control account for a role.
 pub fn control_account(product: ProductId, role: Role) -> AccountId {
     let lower = (product_bits(product) << 8) | u64::from(role.number());
-    AccountId::new(ONES << 64 | u128::from(lower))
+    AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(lower))
 }
 
 /// Returns the product bits of an id that has the format of a control account, whether or not that product
@@ -111,10 +111,10 @@ pub fn control_account(product: ProductId, role: Role) -> AccountId {
 #[inline]
 pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
     let id = account.get();
-    if id >> 64 != ONES {
+    if id >> 64 != LOW_64_BITS_MASK {
         return None;
     }
-    let lower = u64::try_from(id & ONES).ok()?;
+    let lower = u64::try_from(id & LOW_64_BITS_MASK).ok()?;
     let role = usize::try_from(lower & 0xff).ok()?;
     (role < ROLES).then_some(lower >> 8)
 }
@@ -219,7 +219,7 @@ pub(crate) type ControlSlots = [AccountSlot; ROLES];
 
 /// One transfer to be posted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Leg {
+pub(crate) struct TransferLeg {
     /// The debited account.
     pub(crate) debit: AccountSlot,
     /// The credited account.
@@ -230,13 +230,13 @@ pub(crate) struct Leg {
 
 /// Roles that are conventionally booked against each other: a provision against its expense, and accrued
 /// interest against income.
-const ROLE_PAIRS: [(Role, Role); 2] =
+const CONTRA_ROLE_PAIRS: [(Role, Role); 2] =
     [(Role::InterestIncome, Role::InterestAccrued), (Role::ProvisionExpense, Role::Provision)];
 
 /// From behaviour version 5, also income against suspense, when it is suspended or released.
 const ROLE_PAIRS_V5: [(Role, Role); 4] = [
-    ROLE_PAIRS[0],
-    ROLE_PAIRS[1],
+    CONTRA_ROLE_PAIRS[0],
+    CONTRA_ROLE_PAIRS[1],
     (Role::InterestIncome, Role::Suspense),
     (Role::PenaltyIncome, Role::Suspense),
 ];
@@ -247,11 +247,11 @@ const ROLE_PAIRS_V5: [(Role, Role); 4] = [
 ///
 /// # Panics
 /// Panics if debits and credits differ.
-pub(crate) fn legs(
+pub(crate) fn write_legs_for_change(
     slots: &ControlSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
-    legs: &mut Vec<Leg>,
+    legs: &mut Vec<TransferLeg>,
 ) {
     legs_with_role_pairs(ROLE_PAIRS_V5, slots, change, external, legs);
 }
@@ -261,9 +261,9 @@ pub(crate) fn legs_before_v5(
     slots: &ControlSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
-    legs: &mut Vec<Leg>,
+    legs: &mut Vec<TransferLeg>,
 ) {
-    legs_with_role_pairs(ROLE_PAIRS, slots, change, external, legs);
+    legs_with_role_pairs(CONTRA_ROLE_PAIRS, slots, change, external, legs);
 }
 
 fn legs_with_role_pairs<const COUNT: usize>(
@@ -271,7 +271,7 @@ fn legs_with_role_pairs<const COUNT: usize>(
     slots: &ControlSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
-    legs: &mut Vec<Leg>,
+    legs: &mut Vec<TransferLeg>,
 ) {
     let mut rest = *change;
     let pairs = pairs.map(|(one, other)| {
@@ -284,7 +284,7 @@ fn legs_with_role_pairs<const COUNT: usize>(
         rest[debited] -= amount;
         rest[credited] += amount;
         let slot = |role: Role| slots[usize::from(role.number())];
-        Some(Leg { debit: slot(debited), credit: slot(credited), amount })
+        Some(TransferLeg { debit: slot(debited), credit: slot(credited), amount })
     });
     legs_by_role(slots, &rest, external, legs);
     legs.extend(pairs.into_iter().flatten());
@@ -299,7 +299,7 @@ pub(crate) fn legs_by_role(
     slots: &ControlSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
-    legs: &mut Vec<Leg>,
+    legs: &mut Vec<TransferLeg>,
 ) {
     let external_amount = external.map_or(Money::ZERO, |(_, money)| money);
     assert!((change.sum() + external_amount).is_zero(), "a loan's postings must balance");
@@ -314,7 +314,7 @@ pub(crate) fn legs_by_role(
     let (mut debit, mut credit) = (debits.next(), credits.next());
     while let (Some((debited, debit_left)), Some((credited, credit_left))) = (debit, credit) {
         let amount = debit_left.min(-credit_left);
-        legs.push(Leg { debit: debited, credit: credited, amount });
+        legs.push(TransferLeg { debit: debited, credit: credited, amount });
         let (debit_left, credit_left) = (debit_left - amount, credit_left + amount);
         debit = if debit_left.is_zero() { debits.next() } else { Some((debited, debit_left)) };
         credit = if credit_left.is_zero() { credits.next() } else { Some((credited, credit_left)) };
@@ -351,7 +351,7 @@ mod tests {
         let borrower = AccountSlot::new(100);
         let slots = core::array::from_fn(|role| AccountSlot::new(u32::try_from(role).unwrap()));
         let mut pairs = Vec::new();
-        legs(&slots, &change, Some((borrower, Money::new(100))), &mut pairs);
+        write_legs_for_change(&slots, &change, Some((borrower, Money::new(100))), &mut pairs);
         let actual: Vec<(u32, i128)> = pairs.iter().map(|leg| (leg.credit.get(), leg.amount.get())).collect();
         assert_eq!(actual, [(0, 90), (1, 10)]);
         assert!(pairs.iter().all(|leg| leg.debit == borrower));
@@ -371,7 +371,7 @@ mod tests {
         }
         let slots = core::array::from_fn(|role| AccountSlot::new(u32::try_from(role).unwrap()));
         let mut pairs = Vec::new();
-        legs(&slots, &change, None, &mut pairs);
+        write_legs_for_change(&slots, &change, None, &mut pairs);
         let role = |slot: AccountSlot| Role::ALL[usize::try_from(slot.get()).unwrap()];
         let actual = pairs.iter().map(|leg| (role(leg.debit), role(leg.credit), leg.amount.get()));
         assert_eq!(
@@ -399,7 +399,7 @@ mod tests {
         }
         let slots = core::array::from_fn(|role| AccountSlot::new(u32::try_from(role).unwrap()));
         let mut pairs = Vec::new();
-        legs(&slots, &change, None, &mut pairs);
+        write_legs_for_change(&slots, &change, None, &mut pairs);
         let role = |slot: AccountSlot| Role::ALL[usize::try_from(slot.get()).unwrap()];
         let actual = pairs.iter().map(|leg| (role(leg.debit), role(leg.credit), leg.amount.get()));
         assert_eq!(

@@ -3,11 +3,11 @@
 use super::money::Money;
 
 /// Converts a schedule amount to a loan amount.
-pub(super) fn from_terms(money: fen_terms::Money) -> Money {
+pub(super) fn from_schedule_money(money: fen_terms::Money) -> Money {
     Money::new(i128::try_from(money.get()).expect("a schedule amount fits in i128"))
 }
 
 /// Converts a loan amount to a schedule amount.
-pub(super) fn to_terms(money: Money) -> fen_terms::Money {
+pub(super) fn to_schedule_money(money: Money) -> fen_terms::Money {
     fen_terms::Money::new(money.to_amount().get())
 }

@@ -5,8 +5,8 @@
 //! repayment are not contractual and are excluded. Schedule changes are included, as are fees that were
 //! charged and not waived.
 
-use super::conversion::from_terms;
-use super::event::{Event, EventKind, is_contractual};
+use super::conversion::from_schedule_money;
+use super::event::{Event, EventKind, changes_contractual_cash_flows};
 use super::event_behaviours::EventBehaviours;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
@@ -25,7 +25,7 @@ pub(super) fn contractual_cash_flows(loan: &Loan, actual_rows: &[Row]) -> Vec<(D
         Some(_) | None => loan.events.clone(),
     };
     let lifecycle = paid_on_time(loan, &events);
-    let disbursements = lifecycle.draws.iter().map(|draw| (draw.on, -from_terms(draw.amount)));
+    let disbursements = lifecycle.draws.iter().map(|draw| (draw.on, -from_schedule_money(draw.amount)));
     let payments = lifecycle.rows.iter().map(|row| (row.due_on, owed_by_borrower(row, actual_rows)));
     disbursements.chain(payments).collect()
 }
@@ -42,7 +42,8 @@ fn owed_by_borrower(row: &Row, actual_rows: &[Row]) -> Money {
 
 /// Returns the loan's state if every instalment had been paid on its due date.
 fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
-    let mut contractual: Vec<&Event> = events.iter().filter(|event| is_contractual(event, events)).collect();
+    let mut contractual: Vec<&Event> =
+        events.iter().filter(|event| changes_contractual_cash_flows(event, events)).collect();
     contractual.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
     let mut lifecycle = LoanLifecycle::new(&loan.contract);
     for event in contractual {

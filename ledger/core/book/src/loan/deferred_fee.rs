@@ -13,7 +13,7 @@
 mod lifecycle;
 
 use super::money::Money;
-use super::rational::{exact, integer, round_down};
+use super::rational::{integer_to_rational, money_to_rational, round_down};
 use fen_terms::Day;
 use num_rational::BigRational;
 use num_traits::Zero;
@@ -32,7 +32,7 @@ impl FeeAmortisation {
     fn unearned(&self, day: Day) -> Money {
         let principal_days = |from: Day| -> BigRational {
             let weight = |(due_on, principal): &(Day, Money)| {
-                exact(*principal) * integer(from.days_until(*due_on).max(0))
+                money_to_rational(*principal) * integer_to_rational(from.days_until(*due_on).max(0))
             };
             self.instalments.iter().map(weight).sum()
         };
@@ -40,6 +40,6 @@ impl FeeAmortisation {
         if total.is_zero() {
             return Money::ZERO;
         }
-        round_down(&(exact(self.fee) * principal_days(day.max(self.drawn_on)) / total))
+        round_down(&(money_to_rational(self.fee) * principal_days(day.max(self.drawn_on)) / total))
     }
 }

@@ -31,14 +31,14 @@ impl ChargeKind {
 
 /// The part of a debt that is waived.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub enum DebtKind {
+pub enum WaivedDebtKind {
     /// Interest that was billed and is unpaid.
     Interest,
     /// Principal, whether or not it is due.
     Principal,
 }
 
-impl DebtKind {
+impl WaivedDebtKind {
     /// All variants.
     pub const ALL: [Self; 2] = [Self::Interest, Self::Principal];
 
@@ -177,7 +177,7 @@ pub enum EventKind {
     /// Interest or principal was waived, oldest first.
     WaiveDebt {
         /// Whether interest or principal is waived.
-        kind: DebtKind,
+        kind: WaivedDebtKind,
         /// The amount waived.
         amount: Money,
     },
@@ -218,7 +218,7 @@ impl Event {
 }
 
 /// Returns whether an event changes the contractual cash flows.
-pub(super) fn is_contractual(event: &Event, events: &[Event]) -> bool {
+pub(super) fn changes_contractual_cash_flows(event: &Event, events: &[Event]) -> bool {
     let is_waived = |id: EventId| {
         events.iter().any(|event| matches!(event.kind, EventKind::Waive { charge } if charge == id))
     };

@@ -37,12 +37,13 @@ impl FeeRule {
     /// Returns the fee on a base amount. The percentage part is rounded once, by the product's rule.
     pub fn of(&self, base: Money, rounding: &Rounding) -> Money {
         let percent = super::rational::ratio(self.percent.numerator(), self.percent.denominator());
-        let share = super::rational::exact(base.or_zero()) * percent / super::rational::ratio(100, 1);
+        let share =
+            super::rational::money_to_rational(base.or_zero()) * percent / super::rational::ratio(100, 1);
         let rounded = rounding
             .mode
             .round(&share, rounding.to)
             .expect("a percentage of a bounded amount does not overflow");
-        self.amount + super::conversion::from_terms(rounded)
+        self.amount + super::conversion::from_schedule_money(rounded)
     }
 }
 

@@ -16,7 +16,7 @@ use super::record::Loan;
 use super::register::to_usize;
 use super::share::bank_share;
 use super::status::LoanStatus;
-use super::unbilled::{Accruals, Unbilled};
+use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::quantity::LedgerCode;
@@ -26,7 +26,7 @@ use fen_terms::Day;
 /// An amount of a loan that differs from its correct value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub struct LoanDifference {
+pub struct LoanAmountDiscrepancy {
     /// The name of the amount.
     pub name: &'static str,
     /// The amount as posted.
@@ -44,7 +44,7 @@ pub struct LoanFinding {
     /// The loan's currency.
     pub ledger: LedgerCode,
     /// The amounts that differ.
-    pub differences: Vec<LoanDifference>,
+    pub differences: Vec<LoanAmountDiscrepancy>,
     /// The status with which the current rules would reject one of the loan's events, if any.
     pub rejection: Option<LoanStatus>,
 }
@@ -53,8 +53,8 @@ impl fmt::Display for LoanFinding {
     /// Describes the loan and the difference in each amount.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let money = |amount: Money| fen_terms::shown::money(self.ledger.get(), amount.get());
-        let describe = |difference: &LoanDifference| {
-            let LoanDifference { name, posted, correct } = *difference;
+        let describe = |difference: &LoanAmountDiscrepancy| {
+            let LoanAmountDiscrepancy { name, posted, correct } = *difference;
             let [posted, correct, excess] = [posted, correct, posted - correct].map(money);
             format!("{name} is {posted}, should be {correct} (difference {excess})")
         };
@@ -71,7 +71,7 @@ impl fmt::Display for LoanFinding {
 
 impl Loans {
     /// Reviews up to `count` loans, starting at `first` in creation order.
-    pub fn findings(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
+    pub fn review_loans(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         let slots = slots.filter(|slot| !self.register.has_moved_away(*slot));
         let review = |slot| {
@@ -84,7 +84,7 @@ impl Loans {
     fn finding_for(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
         let product = self.product_of(loan);
         // The audit reports a loan whose events cannot be folded.
-        let mut state = loan.fold(&loan.events, as_of).ok()?.with_event_behaviour(self.behaviour);
+        let mut state = loan.replay_events(&loan.events, as_of).ok()?.with_event_behaviour(self.behaviour);
         state.posting_behaviour = loan.behaviour;
         let mut differences = ledger_differences(&state, &loan.posted, product, as_of);
         let mut rejection = None;
@@ -95,7 +95,8 @@ impl Loans {
                     corrected.posting_behaviour = loan.behaviour;
                     let pairs = compared_amounts(&state, product, as_of).into_iter();
                     let pairs = pairs.zip(compared_amounts(&corrected, product, as_of));
-                    let compare = |((name, posted), (_, correct))| LoanDifference { name, posted, correct };
+                    let compare =
+                        |((name, posted), (_, correct))| LoanAmountDiscrepancy { name, posted, correct };
                     differences.extend(pairs.map(compare));
                 }
                 Err(status) => rejection = Some(status),
@@ -113,12 +114,12 @@ fn ledger_differences(
     posted: &Position,
     product: &Product,
     as_of: Day,
-) -> Vec<LoanDifference> {
+) -> Vec<LoanAmountDiscrepancy> {
     if state.sold.is_some() || state.charged_off.is_some() {
         return Vec::new();
     }
     let owed = state.owed_today(as_of);
-    let difference = |name, posted, correct| LoanDifference { name, posted, correct };
+    let difference = |name, posted, correct| LoanAmountDiscrepancy { name, posted, correct };
     let mut differences = vec![
         difference("principal", posted[Role::Principal], bank_share(owed.principal, &product.funders)),
         difference("penalties receivable", posted[Role::PenaltyReceivable], owed.penalties),
@@ -136,8 +137,8 @@ fn ledger_differences(
 /// Returns the amounts that a corrected rule can change.
 fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
     let position = position(state, product, as_of);
-    let mut accruals = Accruals::default();
-    accruals.replace(&Unbilled::default(), &state.unbilled(product, as_of));
+    let mut accruals = ProductUnbilledInterest::default();
+    accruals.replace(&UnbilledAccrual::default(), &state.unbilled(product, as_of));
     [
         ("settlement amount", state.payoff(as_of)),
         ("total still to pay", state.outstanding().total()),

@@ -9,7 +9,7 @@ use super::accrual::{self, ExactInterest};
 use super::contract::InterestOn;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::rational::{exact, ratio};
+use super::rational::{money_to_rational, ratio};
 use super::row::{Level, Row, RowKind};
 use fen_terms::Day;
 
@@ -60,7 +60,7 @@ impl LoanLifecycle<'_> {
         let mut deferred = ExactInterest::default();
         for earlier in self.rows_deferred_to(index) {
             let Some(row) = self.rows.get(earlier) else { continue };
-            deferred.include(self.exact_interest_until(earlier, row.due_on, as_of));
+            deferred.add_exact(self.exact_interest_until(earlier, row.due_on, as_of));
             deferred = deferred.saturating_sub(row.due.interest);
         }
         deferred
@@ -166,7 +166,8 @@ impl LoanLifecycle<'_> {
         let total = days.iter().fold(0_u64, |sum, (_, days)| sum.saturating_add(*days));
         let mut moved = Money::ZERO;
         for (index, days) in days.into_iter().filter(|(index, _)| *index < billing) {
-            let part = accrual::round(self.contract, &(exact(amount.or_zero()) * ratio(days, total)));
+            let part =
+                accrual::round(self.contract, &(money_to_rational(amount.or_zero()) * ratio(days, total)));
             let part = part.min(amount - moved).or_zero();
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_planned += part;

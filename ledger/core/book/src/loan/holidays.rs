@@ -57,23 +57,27 @@ impl Holidays {
     /// ends first.
     pub fn rolled(&self, day: Day) -> Day {
         match self.roll {
-            Roll::Following => self.next(day, 1),
-            Roll::Preceding => self.next(day, -1),
+            Roll::Following => self.roll_to_business_day(day, 1),
+            Roll::Preceding => self.roll_to_business_day(day, -1),
             Roll::ModifiedFollowing => {
-                let next = self.next(day, 1);
+                let next = self.roll_to_business_day(day, 1);
                 let (year, month, _) = day.ymd();
                 let (rolled_year, rolled_month, _) = next.ymd();
-                if (year, month) == (rolled_year, rolled_month) { next } else { self.next(day, -1) }
+                if (year, month) == (rolled_year, rolled_month) {
+                    next
+                } else {
+                    self.roll_to_business_day(day, -1)
+                }
             }
         }
     }
 
     /// Returns the first business day after a day.
     pub(super) fn business_day_after(&self, day: Day) -> Day {
-        day.plus_days(1).map_or(day, |next| self.next(next, 1))
+        day.plus_days(1).map_or(day, |next| self.roll_to_business_day(next, 1))
     }
 
-    fn next(&self, day: Day, step: i64) -> Day {
+    fn roll_to_business_day(&self, day: Day, step: i64) -> Day {
         let mut candidate = day;
         while !self.is_business_day(candidate) {
             let Some(next) = candidate.plus_days(step) else { return day };

@@ -6,7 +6,7 @@
 
 use super::accrual;
 use super::contract::InterestOn;
-use super::conversion::{from_terms, to_terms};
+use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::reprice::level_of;
@@ -41,7 +41,7 @@ impl LoanLifecycle<'_> {
         };
         let due_dates = indices.iter().filter_map(|index| self.rows.get(*index)).map(|row| row.due_on);
         let terms = Terms {
-            principal: to_terms(principal),
+            principal: to_schedule_money(principal),
             rate,
             timing: Timing::Dates { due_dates: due_dates.collect(), period: self.period() },
             disbursed_on: self.schedule_start_from_row(start),
@@ -70,9 +70,9 @@ impl LoanLifecycle<'_> {
             }
             let Some(row) = self.rows.get_mut(*index) else { continue };
             let planned_principal =
-                (from_terms(planned.principal) + settled).max(row.principal_scheduled_paid());
+                (from_schedule_money(planned.principal) + settled).max(row.principal_scheduled_paid());
             row.due.principal = planned_principal + row.credited;
-            row.due.interest = from_terms(planned.interest);
+            row.due.interest = from_schedule_money(planned.interest);
             row.interest_planned = row.due.interest;
             row.planned_from = row.from;
             row.level = match level {
@@ -111,24 +111,24 @@ impl LoanLifecycle<'_> {
             |(_, row): (usize, &Row)| row.principal_scheduled() - self.principal_settled_before_draw(row);
         let unchanged_principal: Money = rows().filter(is_unchanged).map(unsettled).sum();
         let carried = rows().next().map_or(Money::ZERO, |(_, row)| row.interest_carried);
-        let mut owed = super::rational::exact(principal - unchanged_principal + carried);
+        let mut owed = super::rational::money_to_rational(principal - unchanged_principal + carried);
         for (index, row) in rows().take_while(is_unchanged) {
             owed += self.exact_interest_until(index, row.due_on, as_of).to_rational()
-                - super::rational::exact(row.due.interest);
+                - super::rational::money_to_rational(row.due.interest);
         }
         let mut open = rows().filter(|row| !is_unchanged(row));
         let (index, first) = open.next()?;
         owed += self.exact_interest_until(index, first.due_on, as_of).to_rational();
         let later: Option<Vec<Factor>> = open
             .map(|(_, row)| {
-                let accruing = accrual::accruing(self.contract, self.rate_on(row.from));
+                let accruing = accrual::accrual_parameters(self.contract, self.rate_on(row.from));
                 Some(accruing.factor(row.span.as_ref()?, row.from, row.due_on))
             })
             .collect();
         if !owed.is_positive() {
             return None;
         }
-        level(&owed, &later?, &self.contract.terms.rounding).map(from_terms)
+        level(&owed, &later?, &self.contract.terms.rounding).map(from_schedule_money)
     }
 
     /// Returns the principal of an instalment that an early settlement paid before the loan was drawn again.

@@ -20,10 +20,10 @@
 //! Tested against published scenarios of other engines in `tests/published_scenarios`.
 
 use super::allocation::InAdvance;
-use super::bullet::BulletInterest;
+use super::bullet::BulletInterestMethod;
 use super::concession::Concessions;
 use super::contract::{Contract, InterestOn, Prepayment};
-use super::conversion::from_terms;
+use super::conversion::from_schedule_money;
 use super::deferred_fee::FeeAmortisation;
 use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviours;
@@ -128,7 +128,7 @@ pub struct LoanLifecycle<'a> {
     /// interest.
     pub(super) movements: Vec<(Day, Money)>,
     /// How interest is calculated if this is a bullet loan.
-    pub(super) bullet: BulletInterest,
+    pub(super) bullet: BulletInterestMethod,
     /// Fees and penalties charged.
     pub charges: Vec<Charged>,
     /// The amount paid in excess of everything owed.
@@ -242,7 +242,7 @@ impl<'a> LoanLifecycle<'a> {
             later_schedules: Vec::new(),
             rates: vec![(Day::MIN, contract.terms.rate)],
             movements: Vec::new(),
-            bullet: BulletInterest::initial(contract),
+            bullet: BulletInterestMethod::initial(contract),
             charges: Vec::new(),
             overpaid: Money::ZERO,
             overpaid_from: Vec::new(),
@@ -323,7 +323,7 @@ impl<'a> LoanLifecycle<'a> {
                 effect.parts = self.waive_charges(on, |state| state.waive_by_kind(kind, amount))?;
             }
             EventKind::Chargeback { amount } | EventKind::Refund { amount } => {
-                effect.parts.principal = self.credit(amount, on);
+                effect.parts.principal = self.refund_to_borrower(amount, on);
             }
             EventKind::ShiftDueDate { from, to } => {
                 self.amend(&mut effect, |state| state.shift_due_date(from, to, on))?;
@@ -365,7 +365,7 @@ impl<'a> LoanLifecycle<'a> {
             self.fee_schedules.clear();
         }
         self.watch_after_concession(on, self.days_past_due(on));
-        self.draw(amount, on)?;
+        self.add_draw_to_schedule(amount, on)?;
         self.subsidise();
         let withheld = self.withhold(amount, on);
         self.schedule_fee(withheld.fees, on);
@@ -397,7 +397,7 @@ impl<'a> LoanLifecycle<'a> {
 
     /// Returns the total amount disbursed.
     pub fn drawn(&self) -> Money {
-        self.draws.iter().map(|draw| from_terms(draw.amount)).sum()
+        self.draws.iter().map(|draw| from_schedule_money(draw.amount)).sum()
     }
 
     /// Returns whether overdue principal accrues penalty interest.
@@ -448,7 +448,7 @@ impl<'a> LoanLifecycle<'a> {
             self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
         let is_final = self.is_settled_early || is_written_off || self.concessions.is_negotiated;
         if self.contract.interest_on == InterestOn::Balance && !is_final {
-            self.reprice(0, Some(self.repricing_cutoff(as_of)));
+            self.recalculate_instalments(0, Some(self.repricing_cutoff(as_of)));
         }
     }
 

@@ -1,7 +1,7 @@
 //! The loan state of a book: products, the loan register and the business date.
 
 use super::bank_days::{BankDays, calendar_day};
-use super::compact::{CompactState, CompactTerms};
+use super::compact::{CompactLoanState, CompactTerms};
 use super::control::{
     ControlSlots, Position, ROLES, Role, control_account, control_product_bits, counterparty_control,
     product_bits,
@@ -14,9 +14,9 @@ use super::position::{next_change, position};
 use super::product::{PRODUCTS_MAX, Product, ProductId};
 use super::product_status::ProductStatus;
 pub use super::record::Loan;
-use super::register::{CreditLine, LoanRecord, LoanSlot, Register, customer, to_usize};
+use super::register::{CreditLine, LoanRecord, LoanRegister, LoanSlot, customer, to_usize};
 use super::status::LoanStatus;
-use super::unbilled::{Accruals, Unbilled};
+use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, Timestamp};
@@ -44,7 +44,7 @@ pub(crate) struct ProductVersions {
     /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidies: BTreeMap<u128, Money>,
     /// The interest that the loans have accrued but not billed.
-    pub(crate) accruals: Accruals,
+    pub(crate) accruals: ProductUnbilledInterest,
     /// Whether any version has a floating rate or a repricing. Derived from the versions.
     pub(crate) announces_rates: bool,
 }
@@ -73,7 +73,7 @@ pub struct Loans {
     /// Products that were not activated because an account already exists with the id of one of their control
     /// accounts. The set is bounded by the number of such accounts.
     pub(crate) blocked_products: BTreeSet<ProductId>,
-    pub(crate) register: Register,
+    pub(crate) register: LoanRegister,
     /// The business date, or `None` before the first event.
     pub(crate) business_date: Option<Day>,
     /// The start time of each business day.
@@ -203,7 +203,8 @@ impl Loans {
         let agreement = self.register.agreement(slot);
         let mut contract = agreement.contract.clone();
         contract.subsidy_room = record.subsidy_allowance();
-        let run = self.register.compact_loan(slot).map(|run| (run.position(), run.unbilled()));
+        let run =
+            self.register.compact_loan(slot).map(|run| (run.control_account_position(), run.unbilled()));
         let is_compact = run.is_some();
         let (posted, unbilled) = run.unwrap_or_default();
         let line = if is_compact { CreditLine::None } else { self.register.credit_line_of(slot, accounts) };
@@ -251,7 +252,7 @@ impl Loans {
 
     /// Computes a loan's state as of the business date.
     pub fn lifecycle<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
-        let state_of = loan.fold(&loan.events, self.today());
+        let state_of = loan.replay_events(&loan.events, self.today());
         let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
         LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of.with_event_behaviour(self.behaviour) }
     }
@@ -330,7 +331,7 @@ impl Loans {
             borrowers: 0,
             elsewhere: [0; 2],
             subsidies: BTreeMap::new(),
-            accruals: Accruals::default(),
+            accruals: ProductUnbilledInterest::default(),
             announces_rates: false,
         });
         entry.announces_rates |= product.pricing.floating.is_some() || product.pricing.repricing.is_some();
@@ -339,7 +340,7 @@ impl Loans {
     }
 
     /// Evaluates a loan as of a date with the given events, under the current behaviour version.
-    pub(crate) fn evaluate(
+    pub(crate) fn evaluate_loan(
         &self,
         loan: &Loan,
         events: &[Event],
@@ -377,14 +378,15 @@ impl Loans {
         as_of: Day,
         behaviour: Behaviour,
     ) -> Result<LoanEvaluation, LoanStatus> {
-        let state_of = LoanLifecycle { posting_behaviour: behaviour, ..loan.fold(events, as_of)? };
+        let state_of = LoanLifecycle { posting_behaviour: behaviour, ..loan.replay_events(events, as_of)? };
         let is_derecognised = state_of.charged_off.is_some() || state_of.sold.is_some();
         let ordinary = if loan.line.is_none() { CompactTerms::of(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
             position: position(&state_of, product, as_of),
             exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
             wakes_on: next_change(&state_of, product, as_of),
-            compact: ordinary.and_then(|ordinary| CompactState::from_lifecycle(&state_of, &ordinary, as_of)),
+            compact: ordinary
+                .and_then(|ordinary| CompactLoanState::from_lifecycle(&state_of, &ordinary, as_of)),
             unbilled: state_of.unbilled(product, as_of),
             subsidy_held: state_of.subsidy_reserved(),
             first_unpaid_on: state_of.first_unpaid_on(),
@@ -514,9 +516,9 @@ impl Loans {
     pub(crate) fn store_compact(
         &mut self,
         slot: LoanSlot,
-        (compact, wakes_on): (&CompactState, Option<Day>),
+        (compact, wakes_on): (&CompactLoanState, Option<Day>),
         change: &Position,
-        (earned_before, earns): (&Unbilled, &Unbilled),
+        (earned_before, earns): (&UnbilledAccrual, &UnbilledAccrual),
         accounts: &Accounts,
     ) {
         let product_id = self.register.agreement(slot).product_id;
@@ -529,7 +531,7 @@ impl Loans {
     }
 
     /// Updates a product's accruals after a change in a loan's unbilled interest.
-    fn update_accruals(&mut self, product_id: ProductId, before: &Unbilled, after: &Unbilled) {
+    fn update_accruals(&mut self, product_id: ProductId, before: &UnbilledAccrual, after: &UnbilledAccrual) {
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         entry.accruals.replace(before, after);
     }
@@ -537,11 +539,11 @@ impl Loans {
     fn update_totals(&mut self, slot: LoanSlot, before: &LoanRecord, change: &Position, accounts: &Accounts) {
         self.advance_wake_date(slot, accounts);
         let borrowers = self.register.update_indexes(slot, before, accounts);
-        let owed = self.register.record(slot).owed();
+        let owed = self.register.record(slot).principal_towards_limits();
         let product_id = self.register.agreement(slot).product_id;
         let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         entry.posted.add(change);
-        entry.exposure += owed - before.owed();
+        entry.exposure += owed - before.principal_towards_limits();
         let count = entry.borrowers.checked_add_signed(borrowers);
         entry.borrowers = count.expect("the borrower count never goes below zero");
     }
@@ -558,7 +560,7 @@ impl Loans {
     }
 
     /// Takes the loans that change on a date without an event, up to the given limit.
-    pub(crate) fn wake(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
+    pub(crate) fn take_loans_due_for_day_end(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
         let records = &self.register.records;
         self.register.calendar.take(day, limit, |slot| records.get(to_usize(slot)).wakes_on())
     }
@@ -578,9 +580,9 @@ pub(crate) struct LoanEvaluation {
     pub(crate) exposure: Money,
     pub(crate) wakes_on: Option<Day>,
     /// The compact state, if the loan has remained ordinary.
-    pub(crate) compact: Option<CompactState>,
+    pub(crate) compact: Option<CompactLoanState>,
     /// The unbilled interest.
-    pub(crate) unbilled: Unbilled,
+    pub(crate) unbilled: UnbilledAccrual,
     /// The part of the borrower's subsidy cap that the loan uses.
     pub(crate) subsidy_held: Money,
     /// The due date of the oldest unsettled row, if the loan is open.

@@ -67,7 +67,7 @@ pub(crate) mod timestamps;
 pub(crate) mod unbilled;
 pub mod view;
 
-pub(crate) use register::{LoanCounts, LoanTables};
+pub(crate) use register::{LoanTableRecordCounts, LoanTables};
 
 // Aliases from earlier releases, kept for compatibility.
 #[doc(hidden)]

@@ -1,12 +1,12 @@
 //! Loan operations that clients submit, one per event, and their log encoding.
 
 use super::allocation::InAdvance;
-use super::event::{ChargeKind, DebtKind, EventId, EventKind};
+use super::event::{ChargeKind, EventId, EventKind, WaivedDebtKind};
 use super::money::Money;
 use super::product::{ProductId, SpecifiedTerms};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use fen_terms::{Day, Percent, Period};
 
@@ -18,8 +18,8 @@ pub type LoanId = u128;
 pub const DUE: Amount = Amount::new(u128::MAX - 1);
 
 /// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
-pub(super) const OPEN_LINE: u16 = 1;
-pub(super) const DISBURSE: u16 = 2;
+pub(super) const TAG_OPEN_CREDIT_LINE: u16 = 1;
+pub(super) const TAG_DISBURSE: u16 = 2;
 
 /// The log tag of a sale for a price. Every other action is tagged with its number.
 const SELL_AT_PRICE: u16 = 0x800e;
@@ -155,7 +155,7 @@ pub enum LoanAction {
     /// Waives billed interest, or principal.
     WaiveDebt {
         /// Whether interest or principal is waived.
-        kind: DebtKind,
+        kind: WaivedDebtKind,
         /// The amount.
         amount: Amount,
     },
@@ -398,7 +398,7 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
     })
 }
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn order(&mut self, order: &LoanOrder) {
         self.u128(order.id);
         self.u128(order.loan_id);
@@ -461,11 +461,11 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
-    pub(super) fn operation(&mut self, number: u16) -> Option<LoanAction> {
+impl FieldReader<'_> {
+    pub(super) fn loan_action(&mut self, number: u16) -> Option<LoanAction> {
         Some(match number {
-            OPEN_LINE => LoanAction::OpenLine(Box::new(self.opening()?)),
-            DISBURSE => LoanAction::Disburse(Box::new(self.opening()?)),
+            TAG_OPEN_CREDIT_LINE => LoanAction::OpenLine(Box::new(self.opening()?)),
+            TAG_DISBURSE => LoanAction::Disburse(Box::new(self.opening()?)),
             3 => LoanAction::Repay {
                 account_id: self.account()?,
                 amount: self.amount()?,

@@ -30,7 +30,7 @@ impl LoanLifecycle<'_> {
         for (index, on, amount) in origins {
             let available = amount.min(self.overpaid);
             let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
-            let rest = self.pay(available, on, self.contract.in_advance, &mut used);
+            let rest = self.allocate_payment(available, on, self.contract.in_advance, &mut used);
             self.overpaid -= available - rest;
             if let Some(effect) = self.effects.get_mut(index) {
                 effect.parts += used.parts;
@@ -44,7 +44,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns money to the borrower, first from the overpaid balance and then as principal of that day's
     /// instalment. Returns the amount that became principal.
-    pub(super) fn credit(&mut self, amount: Money, on: Day) -> Money {
+    pub(super) fn refund_to_borrower(&mut self, amount: Money, on: Day) -> Money {
         let repaid = amount.min(self.overpaid);
         self.overpaid -= repaid;
         let new_principal = amount - repaid;

@@ -1,12 +1,12 @@
 //! A loan's balance at the end of each day, as running sums that are maintained while its instalments are
 //! recalculated.
 //!
-//! [`LoanLifecycle::accruing_balance_on`] and [`LoanLifecycle::intervals`] are the reference definitions, and
+//! [`LoanLifecycle::accruing_balance_on`] and [`LoanLifecycle::constant_balance_intervals`] are the reference definitions, and
 //! each scans every row. Calculating a schedule needs one query per instalment, and a repayment may
 //! recalculate it for each row that it pays. With running sums, a query is only a binary search.
 
 use super::contract::InterestOn;
-use super::conversion::from_terms;
+use super::conversion::from_schedule_money;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::row::Row;
@@ -16,7 +16,7 @@ use fen_terms::Day;
 const ROWS_CHECKED_MAX: usize = 24;
 
 /// An index of a loan's balance by day.
-pub(super) struct BalanceIndex {
+pub(super) struct LoanBalanceByDay {
     as_of: Option<Day>,
     interest_on: InterestOn,
     /// The days on which the balance or the rate changes, in order.
@@ -37,7 +37,7 @@ pub(super) struct BalanceIndex {
     settled: Vec<(Day, FenwickTree)>,
 }
 
-impl BalanceIndex {
+impl LoanBalanceByDay {
     /// Builds the index. It uses actual balances before `as_of` and planned balances from then on, treating
     /// overdue amounts as paid.
     pub(super) fn new(state: &LoanLifecycle<'_>, as_of: Option<Day>) -> Self {
@@ -63,7 +63,7 @@ impl BalanceIndex {
             interest_on: state.contract.interest_on,
             changes,
             actual: cumulative(state.movements.iter().map(|(day, amount)| (*day, -*amount))),
-            drawn: cumulative(state.draws.iter().map(|draw| (draw.on, from_terms(draw.amount)))),
+            drawn: cumulative(state.draws.iter().map(|draw| (draw.on, from_schedule_money(draw.amount)))),
             due: rows().map(|row| row.due_on).collect(),
             positions,
             scheduled: FenwickTree::new(rows().map(Row::principal_scheduled)),
@@ -81,7 +81,7 @@ impl BalanceIndex {
     }
 
     /// Returns the intervals in which neither the balance nor the rate changes. See
-    /// [`LoanLifecycle::intervals`].
+    /// [`LoanLifecycle::constant_balance_intervals`].
     pub(super) fn intervals(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, Day)> {
         let first = self.changes.partition_point(|day| *day <= from);
         let within = self.changes.iter().copied().skip(first).take_while(move |day| *day < to);

@@ -30,7 +30,7 @@ impl LoanLifecycle<'_> {
         if self.is_settled_by(amount, on) {
             self.settle(amount, on, effect)
         } else {
-            self.pay(amount, on, in_advance, effect)
+            self.allocate_payment(amount, on, in_advance, effect)
         }
     }
 
@@ -53,7 +53,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Pays as much of the rows as possible in the product's allocation order, and returns the remainder.
-    pub(super) fn pay(
+    pub(super) fn allocate_payment(
         &mut self,
         amount: Money,
         on: Day,
@@ -167,7 +167,7 @@ impl LoanLifecycle<'_> {
         let mode = self.contract.terms.rounding.mode;
         let unit = fen_terms::Money::new(1);
         let share = mode.divide(amount.to_amount().get(), count, unit).expect("money is bounded");
-        let share = super::conversion::from_terms(share);
+        let share = super::conversion::from_schedule_money(share);
         let mut remaining = amount;
         let mut unshared = amount;
         for (row_index, key) in keys.iter().enumerate() {
@@ -197,7 +197,7 @@ impl LoanLifecycle<'_> {
             self.movements.push((counts_from, paid));
         }
         if accrues_on_balance && matches!(component, Component::Principal | Component::Interest) {
-            self.reprice(0, Some(self.repricing_cutoff(on)));
+            self.recalculate_instalments(0, Some(self.repricing_cutoff(on)));
         }
         paid
     }
@@ -267,7 +267,7 @@ impl LoanLifecycle<'_> {
             return before + self.interest_carried_from_previous(index, on);
         }
         let mut exact = self.exact_interest_until(index, until.min(row.due_on), Some(until));
-        exact.include(self.deferred_interest(index).into());
+        exact.add_exact(self.deferred_interest(index).into());
         exact.round(self.contract) + row.interest_carried
     }
 
@@ -456,7 +456,7 @@ impl LoanLifecycle<'_> {
         match if is_final { Prepayment::KeepInstalments } else { self.contract.prepayment } {
             Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {
                 let in_advance = self.in_advance();
-                Ok(self.pay(amount, on, in_advance, effect))
+                Ok(self.allocate_payment(amount, on, in_advance, effect))
             }
             Prepayment::ShortenTerm | Prepayment::SmallerInstalments => {
                 let remaining = self.pay_amounts_due(amount, on, effect);
@@ -511,7 +511,7 @@ impl LoanLifecycle<'_> {
         let is_fixed =
             self.is_interest_fixed() && self.contract.behaviour.stops_fixed_interest_at_settlement();
         if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
-            return self.pay(amount, on, InAdvance::NextInstalments, effect);
+            return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
         }
         for (row_index, row) in self.rows.iter_mut().enumerate() {
             if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
@@ -522,7 +522,7 @@ impl LoanLifecycle<'_> {
         self.stop_interest_on_settled(on);
         self.fix_settled_subsidy(on);
         self.subsidise();
-        self.pay(amount, on, InAdvance::NextInstalments, effect)
+        self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
 
     /// Treats a loan as settled early if advance payments have repaid it and no future interest was due, as at a rate of
@@ -578,7 +578,11 @@ impl LoanLifecycle<'_> {
         let (Some(current), interest) = self.interest_to_date(on) else {
             // After the last instalment, a charge or a chargeback can still be due in the future.
             let pays = self.allocates_whole_advance_payment();
-            return Ok(if pays { self.pay(amount, on, InAdvance::NextInstalments, effect) } else { amount });
+            return Ok(if pays {
+                self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
+            } else {
+                amount
+            });
         };
         let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
         // The interest of earlier periods stays with the instalments.
@@ -621,7 +625,7 @@ impl LoanLifecycle<'_> {
         self.rows.push(row);
         self.sort_rows();
         self.adjust_after_prepayment(on)?;
-        Ok(self.pay(amount - paid.total(), on, InAdvance::NextInstalments, effect))
+        Ok(self.allocate_payment(amount - paid.total(), on, InAdvance::NextInstalments, effect))
     }
 
     /// Returns the unpaid principal of future instalments that a prepayment can replace.

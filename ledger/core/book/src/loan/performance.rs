@@ -67,7 +67,7 @@ fn principal_and_interest(parts: &Parts) -> Money {
 }
 
 impl LoanLifecycle<'_> {
-    fn holding(&self) -> PortfolioStatus {
+    fn portfolio_status(&self) -> PortfolioStatus {
         if self.charged_off.is_some() || self.written_off_on.is_some() {
             PortfolioStatus::WrittenOff
         } else if self.sold.is_some() {
@@ -93,7 +93,7 @@ impl LoanLifecycle<'_> {
     }
 
     fn performance(&self, first: Day, as_of: Day, is_restructured: bool) -> LoanPerformance {
-        let holding = self.holding();
+        let holding = self.portfolio_status();
         let paid: Parts = self.rows.iter().map(|row| row.paid).sum();
         let principal = match (&self.charged_off, self.written_off_on) {
             (Some(charged_off), _) => charged_off.outstanding.principal,
@@ -163,7 +163,7 @@ impl Loans {
                 },
             );
             if let Some(day) = unpaid_on {
-                visit(slot, record.id, record.owed(), day);
+                visit(slot, record.id, record.principal_towards_limits(), day);
             }
         });
     }
@@ -191,7 +191,7 @@ impl Loans {
         let as_of = as_of.max(self.today());
         let Some(mut run) = self.register.compact_loan(slot) else {
             let loan = self.loan_at(slot, accounts);
-            let lifecycle = loan.fold(&loan.events, as_of).ok()?;
+            let lifecycle = loan.replay_events(&loan.events, as_of).ok()?;
             let state = LoanLifecycle { posting_behaviour: loan.behaviour, ..lifecycle };
             let is_restructured = watch_ends(&state, self.product_of(&loan)).is_some_and(|end| as_of < end);
             return Some(state.performance(first, as_of, is_restructured));
@@ -210,8 +210,8 @@ impl Loans {
             is_restructured: false,
             collected,
             paid: collected + compact.settled_penalty_interest + compact.current_penalty_paid,
-            due: run.scheduled(first, as_of),
-            due_later: if is_closed { run.scheduled(as_of, Day::MAX) } else { Money::ZERO },
+            due: run.scheduled_amount_between(first, as_of),
+            due_later: if is_closed { run.scheduled_amount_between(as_of, Day::MAX) } else { Money::ZERO },
         })
     }
 }

@@ -11,7 +11,7 @@ use super::control::{Position, Role};
 use super::lifecycle::{ChargedOff, LoanLifecycle};
 use super::money::{Money, Parts};
 use super::product::Product;
-use super::recognition::{RecognisedInterest, earned, fees_deferred, subsidised};
+use super::recognition::{RecognisedInterest, fees_deferred, income_earned_until, subsidy_billed_until};
 use super::row::{Row, RowKind};
 use super::share::{self, split};
 use fen_terms::Day;
@@ -72,7 +72,7 @@ pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
 /// Computes the position of a loan.
 pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let mut position = match &state.charged_off {
-        Some(snapshot) => charged_off(state, snapshot),
+        Some(snapshot) => charged_off_position(state, snapshot),
         None => on_balance_sheet(state, product, as_of),
     };
     position[Role::Overpaid] = -state.overpaid;
@@ -109,7 +109,7 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     position[Role::Principal] = outstanding.principal;
     position[Role::InterestReceivable] = sum(|row| row.unpaid);
     let deferred = fees_deferred(state, until);
-    position[Role::SubsidyReceivable] = subsidised(state, until);
+    position[Role::SubsidyReceivable] = subsidy_billed_until(state, until);
     position[Role::FeeReceivable] = outstanding.fees - deferred.0;
     position[Role::PenaltyReceivable] = outstanding.penalties;
     position[Role::InterestIncome] = -sum(|row| row.earned);
@@ -119,7 +119,8 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     position[Role::WrittenOff] =
         sum(|row| row.written_off) + written_off.principal + written_off.fees + written_off.penalties
             - deferred.1;
-    let (suspended_interest, suspended_penalties) = state.suspended(&product.classes, as_of);
+    let (suspended_interest, suspended_penalties) =
+        state.suspended_interest_and_penalties(&product.classes, as_of);
     let (waived_penalties, lost_penalties) = state.cancelled_penalties(&product.classes);
     position[Role::InterestIncome] += suspended_interest;
     position[Role::PenaltyIncome] += suspended_penalties + waived_penalties + lost_penalties;
@@ -131,9 +132,9 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
 
 /// Computes the position of a charged-off loan. The outstanding amount is an expense, and later receipts are
 /// recoveries.
-fn charged_off(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
+fn charged_off_position(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
     let ChargedOff { on, outstanding, paid, credited } = snapshot;
-    let subsidy = subsidised(state, *on);
+    let subsidy = subsidy_billed_until(state, *on);
     let paid_now: Parts = state.rows.iter().map(|row| row.paid).sum();
     let credited_now: Money = state.rows.iter().map(|row| row.credited).sum();
     let mut position = Position::default();
@@ -149,7 +150,7 @@ fn charged_off(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
 /// Bills the compensation provider for its share of the unrecovered loss.
 fn bill_loss_compensation(position: &mut Position, product: &Product) {
     let Some(compensation) = &product.compensation else { return };
-    let billed = compensation.of(position[Role::WrittenOff] + position[Role::Recovery]);
+    let billed = compensation.amount_for_loss(position[Role::WrittenOff] + position[Role::Recovery]);
     position[Role::CompensationReceivable] = billed;
     position[Role::WrittenOff] -= billed;
 }
@@ -194,7 +195,7 @@ fn transfer_to_buyer(
     if state.charged_off.is_some() {
         return;
     }
-    let now = earned(state, as_of);
+    let now = income_earned_until(state, as_of);
     let before = Parts { interest: billed.interest + accrued, ..billed };
     let since = Parts { principal: Money::ZERO, ..now - before };
     position[Role::InterestIncome] += since.interest;

@@ -4,7 +4,7 @@ use fen_terms::{Day, Percent, Rate};
 
 /// A rate that follows a reference rate. Each loan keeps its margin over the reference.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Floating {
+pub struct FloatingRate {
     /// The reference rate, in percent a year.
     pub reference: Percent,
     /// The day from which this reference applies to the loans of earlier product versions.
@@ -24,9 +24,9 @@ pub struct Repricing {
 
 /// The pricing rules of a product. The default is a fixed rate, with fees earned when they are charged.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Pricing {
+pub struct ProductPricingRules {
     /// The floating rate, if the product has one.
-    pub floating: Option<Floating>,
+    pub floating: Option<FloatingRate>,
     /// The latest repricing of fixed-rate loans, if any.
     pub repricing: Option<Repricing>,
     /// Whether the disbursement fee is earned over the loan's term.
@@ -67,7 +67,7 @@ impl core::fmt::Display for Points {
     }
 }
 
-impl Floating {
+impl FloatingRate {
     /// Returns the reference plus the product's margin, if it has one.
     pub fn rate(&self) -> Option<Rate> {
         Points::of(self.reference).plus(Points::of(self.margin?)).to_percent().map(Rate::annual)

@@ -10,7 +10,7 @@ use super::contract::{Contract, DownPaymentFrom, InterestOn, Prepayment, Settlem
 use super::fees::Fees;
 use super::holidays::Holidays;
 use super::money::{MONEY_MAX, Money};
-use super::pricing::Pricing;
+use super::pricing::ProductPricingRules;
 use super::status::LoanStatus;
 use super::subsidy::{Compensation, Subsidy};
 use crate::behaviour::Behaviour;
@@ -184,7 +184,7 @@ pub struct Product {
     /// version have no watch period.
     pub watch: Option<Watch>,
     /// The floating rate, the repricing of open loans and the amortisation of fees.
-    pub pricing: Pricing,
+    pub pricing: ProductPricingRules,
 }
 
 named! {
@@ -225,7 +225,7 @@ impl SpecifiedTerms {
 impl Product {
     /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::required_behaviour`].
     pub fn required_behaviour(&self) -> Behaviour {
-        if self.pricing != Pricing::default() {
+        if self.pricing != ProductPricingRules::default() {
             return Behaviour::since(Behaviour::supports_pricing_rules);
         }
         let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();

@@ -8,10 +8,10 @@ use super::allocation::{Allocation, TARGETS, Target};
 use super::classes::{Classes, Watch};
 use super::fees::{FeeRule, Fees, LateFee};
 use super::holidays::{HOLIDAYS_MAX, Holidays, WEEKDAYS};
-use super::pricing::{Floating, Pricing, Repricing};
+use super::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use super::product::{Band, FUNDERS_MAX, Funder, Limits, Product, REGIONS_MAX};
 use super::subsidy::{Compensation, Subsidy};
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::LedgerCode;
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ const HAS_REPRICING: u16 = 8;
 const AMORTISES_FEE: u16 = 16;
 const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH | HAS_FLOATING | HAS_REPRICING | AMORTISES_FEE;
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn product(&mut self, product: &Product) {
         self.u128(product.id);
         self.u32(product.ledger.get());
@@ -116,7 +116,7 @@ impl Writer {
             self.class(*class);
             self.u8(*stage);
         }
-        if let Some(Floating { reference, from, margin }) = pricing.floating {
+        if let Some(FloatingRate { reference, from, margin }) = pricing.floating {
             self.percent(reference);
             self.day(from);
             self.optional(margin, Self::percent);
@@ -142,7 +142,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn product(&mut self) -> Option<Product> {
         let mut product = Product {
             id: self.u128()?,
@@ -198,7 +198,7 @@ impl Reader<'_> {
             collects_in_full: false,
             rate_per: None,
             watch: None,
-            pricing: Pricing::default(),
+            pricing: ProductPricingRules::default(),
         };
         self.product_extensions(&mut product)?;
         Some(product)
@@ -225,7 +225,7 @@ impl Reader<'_> {
         }
         if present & HAS_FLOATING != 0 {
             let (reference, from, margin) = (self.percent()?, self.day()?, self.optional(Self::percent)?);
-            product.pricing.floating = Some(Floating { reference, from, margin });
+            product.pricing.floating = Some(FloatingRate { reference, from, margin });
         }
         if present & HAS_REPRICING != 0 {
             product.pricing.repricing = Some(Repricing { rate: self.rate()?, from: self.day()? });

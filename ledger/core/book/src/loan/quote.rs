@@ -8,7 +8,7 @@ use super::pricing::Points;
 use super::record::Loan;
 use super::status::LoanStatus;
 use crate::accounts::Accounts;
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::quantity::Timestamp;
 use fen_terms::{Day, Percent};
 
@@ -62,7 +62,7 @@ impl Loans {
         if self.register.slot_of(id).is_some_and(|slot| self.repricing_due(slot, accounts).is_some()) {
             self.add_repricings(&mut loan, on);
         }
-        let state = loan.fold(&loan.events, on)?.with_event_behaviour(self.behaviour);
+        let state = loan.replay_events(&loan.events, on)?.with_event_behaviour(self.behaviour);
         if state.written_off_on.is_some() {
             return Err(LoanStatus::LoanWrittenOff);
         }
@@ -93,14 +93,14 @@ impl Loans {
     fn with_rate(&self, loan: &Loan, effective_on: Day, rate: Percent) -> Option<Loan> {
         let mut loan = loan.clone();
         let sequence = loan.events.last().map_or(0, |event| event.sequence.saturating_add(1));
-        let (id, kind) = (bank_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
+        let (id, kind) = (bank_generated_transfer_id(Timestamp::ZERO).get(), EventKind::ChangeRate { rate });
         loan.push_event(Event { id, effective_on, sequence, kind }, self.behaviour);
         if loan.contract.behaviour.recalculates_subsidy_on_reschedule()
             && let Ok(room) = self.subsidy_room(&loan, self.product_of(&loan), effective_on)
         {
             loan.contract.subsidy_room = room;
         }
-        let is_valid = loan.fold(&loan.events, effective_on.max(self.today())).is_ok();
+        let is_valid = loan.replay_events(&loan.events, effective_on.max(self.today())).is_ok();
         is_valid.then_some(loan)
     }
 

@@ -12,7 +12,7 @@ pub(crate) fn round_down(exact: &BigRational) -> Money {
 }
 
 /// Converts money to an exact rational.
-pub(crate) fn exact(money: Money) -> BigRational {
+pub(crate) fn money_to_rational(money: Money) -> BigRational {
     BigRational::from_integer(BigInt::from(money.get()))
 }
 
@@ -21,12 +21,12 @@ pub(crate) fn ratio(numerator: u64, denominator: u64) -> BigRational {
     BigRational::new(BigInt::from(numerator), BigInt::from(denominator))
 }
 
-pub(super) fn integer(number: i32) -> BigRational {
+pub(super) fn integer_to_rational(number: i32) -> BigRational {
     BigRational::from_integer(BigInt::from(number))
 }
 
 /// Returns a share of a total, rounded down to the fen.
 pub fn share_of(total: Money, share: Percent) -> Money {
     let fraction = ratio(share.numerator(), share.denominator()) / ratio(100, 1);
-    round_down(&(exact(total) * fraction))
+    round_down(&(money_to_rational(total) * fraction))
 }

@@ -15,7 +15,7 @@ pub(super) struct RecognisedInterest {
 }
 
 /// See [`RecognisedInterest`].
-pub(super) fn recognised(row: &Row, until: Day) -> RecognisedInterest {
+pub(super) fn recognised_interest(row: &Row, until: Day) -> RecognisedInterest {
     let (paid, waived) = (row.paid.interest, row.waived.interest);
     if row.due_on <= until {
         RecognisedInterest {
@@ -30,8 +30,8 @@ pub(super) fn recognised(row: &Row, until: Day) -> RecognisedInterest {
 }
 
 /// Returns a loan's income up to a date: interest billed or paid, and fees and penalties charged.
-pub(super) fn earned(state: &LoanLifecycle<'_>, until: Day) -> Parts {
-    let interest = state.rows.iter().map(|row| recognised(row, until).earned).sum();
+pub(super) fn income_earned_until(state: &LoanLifecycle<'_>, until: Day) -> Parts {
+    let interest = state.rows.iter().map(|row| recognised_interest(row, until).earned).sum();
     let due: Parts = state.rows.iter().map(|row| row.due).sum();
     let deferred = fees_deferred(state, until);
     Parts {
@@ -51,6 +51,6 @@ pub(super) fn fees_deferred(state: &LoanLifecycle<'_>, until: Day) -> (Money, Mo
 }
 
 /// Returns the amount billed to the subsidy provider for the interest of rows due by a date.
-pub(super) fn subsidised(state: &LoanLifecycle<'_>, until: Day) -> Money {
+pub(super) fn subsidy_billed_until(state: &LoanLifecycle<'_>, until: Day) -> Money {
     state.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
 }

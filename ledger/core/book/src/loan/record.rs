@@ -9,7 +9,7 @@ use super::money::Money;
 use super::order::{Facts, LoanId};
 use super::product::ProductId;
 use super::status::LoanStatus;
-use super::unbilled::Unbilled;
+use super::unbilled::UnbilledAccrual;
 use crate::behaviour::Behaviour;
 use crate::quantity::AccountId;
 use fen_terms::Day;
@@ -41,7 +41,7 @@ pub struct Loan {
     /// The loan's posted position.
     pub(crate) posted: Position,
     /// The loan's unbilled interest, as included in its product's totals.
-    pub(crate) unbilled: Unbilled,
+    pub(crate) unbilled: UnbilledAccrual,
     /// The due date of the oldest unsettled row of an open expanded loan, for work lists.
     pub(crate) first_unpaid_on: Option<Day>,
     /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
@@ -62,7 +62,11 @@ impl Loan {
     }
 
     /// Folds some or all of the loan's events, each under its own behaviour version.
-    pub(crate) fn fold(&self, events: &[Event], as_of: Day) -> Result<LoanLifecycle<'_>, LoanStatus> {
+    pub(crate) fn replay_events(
+        &self,
+        events: &[Event],
+        as_of: Day,
+    ) -> Result<LoanLifecycle<'_>, LoanStatus> {
         LoanLifecycle::fold_with_behaviours(&self.contract, events, &self.event_behaviours, as_of)
     }
 }

@@ -3,10 +3,10 @@
 
 use super::accrual::{self, ExactInterest};
 use super::contract::InterestOn;
-use super::conversion::{from_terms, to_terms};
+use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
-use super::owed::{self, BalanceIndex};
+use super::owed::{self, LoanBalanceByDay};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
@@ -19,7 +19,7 @@ use num_traits::Zero;
 impl LoanLifecycle<'_> {
     /// Adds a draw to the schedule: each row receives the difference between the plans without and with the
     /// draw. A draw on or after the last due date starts its own schedule, after the earlier instalments.
-    pub(super) fn draw(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
+    pub(super) fn add_draw_to_schedule(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
         self.record_settled_payments();
         self.reopen_settled_period(on);
         self.is_settled_early = false;
@@ -37,11 +37,11 @@ impl LoanLifecycle<'_> {
             self.switch_bullet_to_daily();
             self.freeze_accrued_fixed_interest(on);
         }
-        let before = if starts_schedule { Vec::new() } else { self.plan()? };
-        self.draws.push(Draw { on, amount: to_terms(amount) });
-        let mut after = self.plan()?;
+        let before = if starts_schedule { Vec::new() } else { self.planned_instalments()? };
+        self.draws.push(Draw { on, amount: to_schedule_money(amount) });
+        let mut after = self.planned_instalments()?;
         if !starts_schedule {
-            self.prorate_flat_interest_of_draw(to_terms(amount), on, &mut after)?;
+            self.prorate_flat_interest_of_draw(to_schedule_money(amount), on, &mut after)?;
         }
         let is_instalment = |row: &&Instalment| row.kind == fen_terms::RowKind::Instalment;
         let old: Vec<&Instalment> = before.iter().filter(is_instalment).collect();
@@ -70,14 +70,14 @@ impl LoanLifecycle<'_> {
         self.movements.push((on, -amount));
         if keeps_past {
             // The share of the draw that would have fallen on past instalments goes to the last instalment.
-            self.reprice(past, self.actual_balance_cutoff());
+            self.recalculate_instalments(past, self.actual_balance_cutoff());
         } else if !starts_schedule && !self.changed_periods.is_empty() && !self.is_interest_fixed() {
             // The plan charges every listed period in full.
-            self.reprice(self.first_due_after(on), self.actual_balance_cutoff());
+            self.recalculate_instalments(self.first_due_after(on), self.actual_balance_cutoff());
         }
         self.apply_instalment_fees(on);
         if self.contract.interest_on == InterestOn::Balance {
-            self.reprice(0, Some(on));
+            self.recalculate_instalments(0, Some(on));
         }
         Ok(())
     }
@@ -197,7 +197,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Rolls a due date to a business day.
-    pub(super) fn rolled(&self, day: Day) -> Day {
+    pub(super) fn rolled_to_business_day(&self, day: Day) -> Day {
         self.contract.holidays.as_ref().map_or(day, |holidays| holidays.rolled(day))
     }
 
@@ -225,10 +225,11 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the plan for all draws so far under the current terms.
-    pub(super) fn plan(&self) -> Result<Vec<Instalment>, LoanStatus> {
+    pub(super) fn planned_instalments(&self) -> Result<Vec<Instalment>, LoanStatus> {
         let mut terms = self.terms.clone();
         terms.disbursements = self.draws.iter().skip(self.schedule_start().draws).copied().collect();
-        terms.principal = to_terms(terms.disbursements.iter().map(|draw| from_terms(draw.amount)).sum());
+        terms.principal =
+            to_schedule_money(terms.disbursements.iter().map(|draw| from_schedule_money(draw.amount)).sum());
         terms.disbursed_on = self.schedule_start_date();
         let mut planned = schedule(&terms).map_err(LoanStatus::Terms)?.instalments;
         let includes_due_day_draws = self.terms.later_draws == LaterDraws::WholeTerm
@@ -261,10 +262,10 @@ impl LoanLifecycle<'_> {
     }
 
     fn apply_planned_instalment(&mut self, ordinal: usize, before: Option<&Instalment>, after: &Instalment) {
-        let principal =
-            from_terms(after.principal) - before.map_or(Money::ZERO, |row| from_terms(row.principal));
-        let interest =
-            from_terms(after.interest) - before.map_or(Money::ZERO, |row| from_terms(row.interest));
+        let principal = from_schedule_money(after.principal)
+            - before.map_or(Money::ZERO, |row| from_schedule_money(row.principal));
+        let interest = from_schedule_money(after.interest)
+            - before.map_or(Money::ZERO, |row| from_schedule_money(row.interest));
         let is_in_grace = ordinal < usize::from(self.terms.grace.principal);
         let is_level = self.terms.amortisation == Amortisation::EqualInstalment && !is_in_grace;
         let ordinal = self.schedule_start().instalments.saturating_add(ordinal);
@@ -321,7 +322,7 @@ impl LoanLifecycle<'_> {
         let known = before.iter().filter(is_down_payment).count();
         for planned in after.iter().filter(is_down_payment).skip(known) {
             let mut row = Row::new(self.next_key(), RowKind::DownPayment, planned.due, planned.due);
-            row.due.principal = from_terms(planned.principal);
+            row.due.principal = from_schedule_money(planned.principal);
             row.level = Level::Principal(row.due.principal);
             self.rows.push(row);
         }
@@ -345,7 +346,7 @@ impl LoanLifecycle<'_> {
     /// and principal up to the rest of its level, excluding principal already paid on later instalments. The
     /// last open instalment takes the remainder. With `as_of`, actual balances are used up to that day and
     /// overdue amounts count as paid on it; without, planned balances are used throughout.
-    pub(super) fn reprice(&mut self, first: usize, as_of: Option<Day>) {
+    pub(super) fn recalculate_instalments(&mut self, first: usize, as_of: Option<Day>) {
         let indices: Vec<usize> = self.instalments().collect();
         let total = self.drawn() - self.non_instalment_principal();
         let scheduled = |state: &Self, index: &usize| {
@@ -365,11 +366,11 @@ impl LoanLifecycle<'_> {
         let mut carried = next.map_or(Money::ZERO, |row| row.interest_carried);
         let mut withheld = ExactInterest::default();
         let honours_grace = self.event_behaviour.honours_interest_grace();
-        let mut owed = BalanceIndex::new(self, as_of);
+        let mut owed = LoanBalanceByDay::new(self, as_of);
         for (ordinal, index) in indices.iter().enumerate().skip(first) {
             let mut exact = self.exact_period_interest(*index, ordinal, &owed);
             let is_first = honours_grace && ordinal == first.max(final_count);
-            exact.include(if is_first { self.exact_deferred_interest(*index, as_of) } else { withheld });
+            exact.add_exact(if is_first { self.exact_deferred_interest(*index, as_of) } else { withheld });
             let is_withheld = self.defers_interest(ordinal);
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
             withheld = if is_withheld { exact } else { ExactInterest::default() };
@@ -431,7 +432,7 @@ impl LoanLifecycle<'_> {
         self.rows.iter().filter(is_non_instalment).map(Row::principal_scheduled).sum()
     }
 
-    fn exact_period_interest(&self, index: usize, ordinal: usize, owed: &BalanceIndex) -> ExactInterest {
+    fn exact_period_interest(&self, index: usize, ordinal: usize, owed: &LoanBalanceByDay) -> ExactInterest {
         if self.is_interest_free(ordinal) {
             return ExactInterest::default();
         }
@@ -449,7 +450,7 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else {
             return ExactInterest::default();
         };
-        let intervals = self.intervals(row.from, until, as_of).into_iter();
+        let intervals = self.constant_balance_intervals(row.from, until, as_of).into_iter();
         self.interest_over(
             row,
             until,
@@ -466,13 +467,16 @@ impl LoanLifecycle<'_> {
     ) -> ExactInterest {
         let mut exact = ExactInterest::from(row.interest_settled);
         if self.is_interest_fixed() {
-            exact.include(ExactInterest::from(prorated_planned_interest(row, until)));
+            exact.add_exact(ExactInterest::from(prorated_planned_interest(row, until)));
             return exact;
         }
         let Some(span) = &row.span else { return exact };
         for (from, to, owed) in intervals {
             if owed.is_positive() {
-                exact.add(owed, accrual::accruing(self.contract, self.rate_on(from)).factor(span, from, to));
+                exact.add(
+                    owed,
+                    accrual::accrual_parameters(self.contract, self.rate_on(from)).factor(span, from, to),
+                );
             }
         }
         exact
@@ -490,7 +494,12 @@ impl LoanLifecycle<'_> {
     }
 
     /// Splits a date range into intervals with a constant balance and rate.
-    pub(super) fn intervals(&self, from: Day, to: Day, as_of: Option<Day>) -> Vec<(Day, Day)> {
+    pub(super) fn constant_balance_intervals(
+        &self,
+        from: Day,
+        to: Day,
+        as_of: Option<Day>,
+    ) -> Vec<(Day, Day)> {
         let mut days: Vec<Day> = self.change_dates(as_of).filter(|day| *day > from && *day < to).collect();
         days.extend([from, to]);
         days.sort_unstable();
@@ -514,8 +523,12 @@ impl LoanLifecycle<'_> {
             let moved = self.movements.iter().filter(|(from, _)| *from <= day).map(|(_, amount)| *amount);
             return -moved.sum::<Money>();
         }
-        let drawn: Money =
-            self.draws.iter().filter(|draw| draw.on <= day).map(|draw| from_terms(draw.amount)).sum();
+        let drawn: Money = self
+            .draws
+            .iter()
+            .filter(|draw| draw.on <= day)
+            .map(|draw| from_schedule_money(draw.amount))
+            .sum();
         let settlement = self.settlements.iter().rfind(|(on, _)| *on <= day);
         let settled = |key: u32| {
             settlement.map_or(Money::ZERO, |(_, principal)| owed::principal_settled_early(principal, key))
@@ -550,8 +563,8 @@ impl LoanLifecycle<'_> {
                     (from.max(ordinary_until), to, &full_multiple),
                 ];
                 for (from, to, multiple) in intervals.into_iter().filter(|(from, to, _)| from < to) {
-                    let factor = accrual::late_factor(self.contract, &rate, from, to);
-                    row.late_exact += super::rational::exact(overdue) * factor * multiple;
+                    let factor = accrual::overdue_interest_factor(self.contract, &rate, from, to);
+                    row.late_exact += super::rational::money_to_rational(overdue) * factor * multiple;
                 }
                 let late = accrual::round(self.contract, &row.late_exact);
                 row.due.penalties += late - row.late_interest;
@@ -589,7 +602,8 @@ impl LoanLifecycle<'_> {
 /// Prorates interest that was fixed at origination over the days that it covers.
 fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
     let part = row.from.days_until(until).max(0).unsigned_abs();
-    super::rational::exact(row.interest_planned) * super::rational::ratio(u64::from(part), row.planned_days())
+    super::rational::money_to_rational(row.interest_planned)
+        * super::rational::ratio(u64::from(part), row.planned_days())
 }
 
 /// Returns the interest that a row's payments cover. The borrower pays interest net of its subsidy, so that subsidy

@@ -33,7 +33,7 @@ fn rate_of(event: &Event) -> Option<Percent> {
 }
 
 /// The rates that a product has announced for one loan.
-pub(crate) struct RatePath<'a> {
+pub(crate) struct AnnouncedLoanRates<'a> {
     /// The loan's own product version.
     product: &'a Product,
     terms: &'a Terms,
@@ -41,7 +41,7 @@ pub(crate) struct RatePath<'a> {
     changes: Vec<(Day, Percent)>,
 }
 
-impl<'a> RatePath<'a> {
+impl<'a> AnnouncedLoanRates<'a> {
     /// Collects the changes from the versions that follow the loan's. A change replaces those that do not
     /// precede its date.
     fn new(product: &'a Product, later: &[Product], terms: &'a Terms) -> Self {
@@ -131,10 +131,10 @@ fn last_rate<'e>(events: impl Iterator<Item = &'e Event>) -> Option<(&'e Event, 
 
 impl Loans {
     /// Returns the rates that a loan's product has announced since the loan's version.
-    pub(crate) fn rate_path<'a>(&'a self, loan: &'a Loan) -> RatePath<'a> {
+    pub(crate) fn rate_path<'a>(&'a self, loan: &'a Loan) -> AnnouncedLoanRates<'a> {
         let versions = self.products.get(&loan.product_id).map(|entry| entry.versions.as_slice());
         let later = versions.and_then(|versions| versions.get(to_usize(loan.product_version)..));
-        RatePath::new(self.product_of(loan), later.unwrap_or_default(), &loan.contract.terms)
+        AnnouncedLoanRates::new(self.product_of(loan), later.unwrap_or_default(), &loan.contract.terms)
     }
 
     /// Returns whether any version of a loan's product announces a rate.
@@ -145,7 +145,7 @@ impl Loans {
 
     /// Returns the effective date of a loan's next repricing.
     pub(crate) fn repricing_due(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Day> {
-        if !self.may_reprice(slot) || !self.register.record(slot).owed().is_positive() {
+        if !self.may_reprice(slot) || !self.register.record(slot).principal_towards_limits().is_positive() {
             return None;
         }
         let agreement = self.register.agreement(slot);

@@ -6,7 +6,7 @@
 
 use super::accrual;
 use super::contract::{InterestOn, Prepayment};
-use super::conversion::{from_terms, to_terms};
+use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::reprice::level_of;
@@ -200,7 +200,7 @@ impl LoanLifecycle<'_> {
             }
             self.move_accrual_start_to_next(first);
         }
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())
     }
 
@@ -222,7 +222,7 @@ impl LoanLifecycle<'_> {
         }
         let Some(row) = self.rows.iter_mut().find(|row| row.key == key) else { return };
         let scale = super::rational::ratio(row.planned_days(), days_before);
-        let exact = super::rational::exact(row.interest_planned.or_zero()) * scale;
+        let exact = super::rational::money_to_rational(row.interest_planned.or_zero()) * scale;
         row.replan_interest(accrual::round(self.contract, &exact));
     }
 
@@ -276,7 +276,7 @@ impl LoanLifecycle<'_> {
         } else {
             self.solve_instalment_levels(first, rate)?;
         }
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())
     }
 
@@ -288,7 +288,7 @@ impl LoanLifecycle<'_> {
         let lent = |state: &Self, day: Day| -> Money {
             let draws =
                 state.draws.iter().skip(schedule_start.draws.max(settled)).filter(|draw| draw.on <= day);
-            draws.map(|draw| from_terms(state.flat_base(draw.amount))).sum()
+            draws.map(|draw| from_schedule_money(state.flat_base(draw.amount))).sum()
         };
         let first_accruing =
             schedule_start.instalments.saturating_add(usize::from(self.terms.grace.interest_free));
@@ -296,11 +296,11 @@ impl LoanLifecycle<'_> {
         for index in indices {
             let Some(row) = self.rows.get(index) else { continue };
             let Some(span) = &row.span else { continue };
-            let intervals = self.intervals(row.from, row.due_on, None).into_iter();
+            let intervals = self.constant_balance_intervals(row.from, row.due_on, None).into_iter();
             let exact: BigRational = intervals
                 .map(|(from, to)| {
-                    let factor = accrual::factor(self.contract, self.terms.rate, span, from, to);
-                    super::rational::exact(lent(self, from)) * factor
+                    let factor = accrual::interest_factor(self.contract, self.terms.rate, span, from, to);
+                    super::rational::money_to_rational(lent(self, from)) * factor
                 })
                 .sum();
             let interest = accrual::round(self.contract, &exact);
@@ -326,15 +326,17 @@ impl LoanLifecycle<'_> {
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
         let listed = spans(&terms).map_err(LoanStatus::Terms)?.into_iter().enumerate();
         let accruing = listed.skip(usize::from(terms.grace.interest_free)).filter(|(_, span)| span.due > on);
-        let base = super::rational::exact(from_terms(self.flat_base(drawn)));
+        let base = super::rational::money_to_rational(from_schedule_money(self.flat_base(drawn)));
         for (ordinal, span) in accruing {
             let [planned, charged] = [span, self.charged_period(span)].map(|span| {
-                let factor = accrual::factor(self.contract, terms.rate, &span, span.from.max(on), span.due);
+                let factor =
+                    accrual::interest_factor(self.contract, terms.rate, &span, span.from.max(on), span.due);
                 accrual::round(self.contract, &(&base * factor))
             });
             let mut instalments = plan.iter_mut().filter(|row| row.kind == fen_terms::RowKind::Instalment);
             if let Some(billing) = instalments.nth(ordinal.max(usize::from(terms.grace.interest))) {
-                billing.interest = to_terms((from_terms(billing.interest) + charged - planned).or_zero());
+                billing.interest =
+                    to_schedule_money((from_schedule_money(billing.interest) + charged - planned).or_zero());
             }
         }
         Ok(())
@@ -394,7 +396,7 @@ impl LoanLifecycle<'_> {
             row.planned_from = from;
             row.replan_interest(interest);
         }
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
     }
@@ -444,7 +446,8 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
         last.due_on = due_on;
-        let drawn: Money = self.draws.iter().skip(first_draw).map(|draw| from_terms(draw.amount)).sum();
+        let drawn: Money =
+            self.draws.iter().skip(first_draw).map(|draw| from_schedule_money(draw.amount)).sum();
         let has_earlier_principal =
             last.principal_scheduled() > drawn && self.event_behaviour.charges_new_term_on_all_principal();
         let is_original_schedule = indices.len() == 1 && last.from == start_date && !has_earlier_principal;
@@ -452,7 +455,8 @@ impl LoanLifecycle<'_> {
         if is_original_schedule && !is_prepaid {
             self.sort_rows();
             self.assign_spans(first)?;
-            let interest: Money = self.plan()?.iter().map(|row| from_terms(row.interest)).sum();
+            let interest: Money =
+                self.planned_instalments()?.iter().map(|row| from_schedule_money(row.interest)).sum();
             let last = self.instalments().last().and_then(|index| self.rows.get_mut(index));
             if let Some(row) = last {
                 (row.interest_planned, row.planned_from) = (interest, row.from);
@@ -464,7 +468,7 @@ impl LoanLifecycle<'_> {
             self.assign_spans(first)?;
             self.solve_instalment_levels(first, self.terms.rate)?;
         }
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
     }
@@ -477,7 +481,8 @@ impl LoanLifecycle<'_> {
             due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
         anchors.find(|(ordinal, anchor)| {
             due_dates().skip(*ordinal).zip(0..).all(|((_, due_on), count)| {
-                anchor.plus_periods(period, count).map(|day| self.rolled(day)) == Some(*due_on)
+                anchor.plus_periods(period, count).map(|day| self.rolled_to_business_day(day))
+                    == Some(*due_on)
             })
         })
     }
@@ -522,7 +527,7 @@ impl LoanLifecycle<'_> {
             Prepayment::SmallerInstalments => self.solve_instalment_levels(first, self.rate_on(on))?,
             Prepayment::ShortenTerm | Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {}
         }
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         let in_grace = self.rows_in_grace();
         let is_removable =
             |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && !in_grace.contains(&row.key);

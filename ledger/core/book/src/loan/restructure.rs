@@ -10,7 +10,7 @@
 
 use super::accrual;
 use super::contract::{InterestOn, SettlementDay};
-use super::conversion::from_terms;
+use super::conversion::from_schedule_money;
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::row::{Level, Row, RowKind};
@@ -135,7 +135,7 @@ impl LoanLifecycle<'_> {
         self.solve_instalment_levels(first, self.terms.rate)?;
         self.set_accrual_start(first, accrual_start);
         self.add_arrears(first, arrears, credited, on);
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         self.apply_instalment_fees(on);
         Ok(())
     }
@@ -272,8 +272,8 @@ impl LoanLifecycle<'_> {
             .filter(|row| (from..=on).contains(&row.due_on))
             .map(|row| row.outstanding().principal)
             .sum();
-        let factor = accrual::late_factor(self.contract, &self.rate_on(on), on, tomorrow);
-        accrual::round(self.contract, &(super::rational::exact(overdue.or_zero()) * factor))
+        let factor = accrual::overdue_interest_factor(self.contract, &self.rate_on(on), on, tomorrow);
+        accrual::round(self.contract, &(super::rational::money_to_rational(overdue.or_zero()) * factor))
     }
 
     /// Sets the first accrual day of the first new instalment to the event date.
@@ -291,7 +291,7 @@ impl LoanLifecycle<'_> {
         let mode = self.contract.terms.rounding.mode;
         let count = u128::try_from(indices.len()).unwrap_or(u128::MAX).max(1);
         let share = mode.divide(credited.to_amount().get(), count, fen_terms::Money::new(1));
-        let share = share.map_or(credited, from_terms);
+        let share = share.map_or(credited, from_schedule_money);
         let mut remainder = credited;
         for (ordinal, index) in indices.iter().enumerate() {
             let is_last = ordinal.saturating_add(1) == indices.len();

@@ -7,7 +7,7 @@
 mod lifecycle;
 
 use super::money::Money;
-use crate::bank_ids::ONES;
+use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::quantity::{AccountId, LedgerCode};
 
 /// The code of the accounts for gains and losses on loan sales.
@@ -19,12 +19,12 @@ const SALE_RESULT_ROLE: u128 = 0xfa;
 /// Returns the account for gains (credits) and losses (debits) on loan sales in a ledger. The first such sale
 /// opens it, and every shard stores its own part of it.
 pub fn sale_result_account(ledger: LedgerCode) -> AccountId {
-    AccountId::new(ONES << 64 | u128::from(ledger.get()) << 8 | SALE_RESULT_ROLE)
+    AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(ledger.get()) << 8 | SALE_RESULT_ROLE)
 }
 
 /// Returns whether an account is the [`sale_result_account`] of a ledger.
 pub fn is_sale_result_account(account: AccountId) -> bool {
-    let ledger = u32::try_from((account.get() & ONES) >> 8);
+    let ledger = u32::try_from((account.get() & LOW_64_BITS_MASK) >> 8);
     ledger.is_ok_and(|ledger| ledger != 0 && account == sale_result_account(LedgerCode::new(ledger)))
 }
 

@@ -16,7 +16,7 @@ use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::product::{Funder, Product};
 pub use super::rational::share_of;
-use super::recognition::subsidised;
+use super::recognition::subsidy_billed_until;
 use fen_terms::Day;
 
 /// Returns the funders' shares of a total, in list order. The remainder is the bank's.
@@ -37,7 +37,7 @@ pub(super) fn bank_share(total: Money, funders: &[Funder]) -> Money {
 }
 
 /// The lifetime totals of a loan that funders share in.
-struct SharedTotals {
+struct FunderSharedTotals {
     /// Interest collected from the borrower or the subsidy provider.
     collected: Money,
     /// Interest that was waived.
@@ -52,7 +52,7 @@ struct SharedTotals {
     recovered: Money,
 }
 
-impl SharedTotals {
+impl FunderSharedTotals {
     fn of(state: &LoanLifecycle<'_>, classes: &Classes, as_of: Day) -> Self {
         let written_off_on = state.written_off_on.unwrap_or(Day::MAX);
         let principal_written_off: Money = state.rows.iter().map(|row| row.written_off.principal).sum();
@@ -65,7 +65,7 @@ impl SharedTotals {
             let paid: super::money::Parts = state.rows.iter().map(|row| row.paid).sum();
             let since = paid - before.paid;
             return Self {
-                collected: before.paid.interest + subsidised(state, before.on),
+                collected: before.paid.interest + subsidy_billed_until(state, before.on),
                 waived: Money::ZERO,
                 written_off: Money::ZERO,
                 unpaid: Money::ZERO,
@@ -100,8 +100,8 @@ pub(super) fn share_with_funders(
     as_of: Day,
 ) {
     let funders = &product.funders;
-    let SharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
-        SharedTotals::of(state, &product.classes, as_of);
+    let FunderSharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
+        FunderSharedTotals::of(state, &product.classes, as_of);
     // Each interest component's share is the share of the cumulative total, less the shares of the preceding
     // components.
     let collected_share = funders_share(collected, funders);
@@ -110,7 +110,7 @@ pub(super) fn share_with_funders(
     let billed = collected + waived + written_off + unpaid;
     let unpaid_share = funders_share(billed, funders) - with_written_off;
     // A charged-off loan has no unpaid interest in the books.
-    let suspended = state.suspended(&product.classes, as_of).0.min(unpaid);
+    let suspended = state.suspended_interest_and_penalties(&product.classes, as_of).0.min(unpaid);
     let suspended_share = funders_share(billed, funders) - funders_share(billed - suspended, funders);
     position[Role::Suspense] += suspended_share;
     position[Role::InterestIncome] += unpaid_share - suspended_share;
@@ -121,7 +121,7 @@ pub(super) fn share_with_funders(
 
     let compensated = product.compensation.as_ref().map_or(Money::ZERO, |compensation| {
         // Compensation for fees and penalties belongs to the bank.
-        compensation.of(lost + written_off - recovered)
+        compensation.amount_for_loss(lost + written_off - recovered)
     });
     let stake = position[Role::Principal];
     let forgiven = state.concessions.principal_expensed;

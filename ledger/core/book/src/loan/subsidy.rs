@@ -39,7 +39,7 @@ pub struct Compensation {
 
 impl Subsidy {
     /// Returns the fraction of interest that the party pays at a given rate.
-    pub(super) fn fraction(&self, rate: Rate, year_days: u64) -> BigRational {
+    pub(super) fn subsidised_fraction(&self, rate: Rate, year_days: u64) -> BigRational {
         let percent = |percent: Percent| super::rational::ratio(percent.numerator(), percent.denominator());
         let days = match rate.basis {
             RateBasis::Annual => 1,
@@ -55,7 +55,7 @@ impl Subsidy {
 
 impl Compensation {
     /// Returns the amount billed for a loss.
-    pub(super) fn of(&self, loss: Money) -> Money {
+    pub(super) fn amount_for_loss(&self, loss: Money) -> Money {
         let part = share_of(loss.or_zero(), self.share);
         self.loan_max.map_or(part, |cap| part.min(cap))
     }

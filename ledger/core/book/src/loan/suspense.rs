@@ -11,7 +11,7 @@
 use super::classes::Classes;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::recognition::{RecognisedInterest, recognised};
+use super::recognition::{RecognisedInterest, recognised_interest};
 use super::row::{Row, RowKind};
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -109,7 +109,7 @@ impl LoanLifecycle<'_> {
         until: Day,
     ) -> impl Iterator<Item = RecognisedInterest> {
         self.rows.iter().map(move |row| {
-            let mut interest = recognised(row, until);
+            let mut interest = recognised_interest(row, until);
             let cancelled = self.concessions.cancelled_interest(row.key, classes);
             interest.earned -= cancelled;
             interest.waived -= cancelled;
@@ -127,7 +127,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the interest and the penalties that are in suspense on a day.
-    pub(super) fn suspended(&self, classes: &Classes, as_of: Day) -> (Money, Money) {
+    pub(super) fn suspended_interest_and_penalties(&self, classes: &Classes, as_of: Day) -> (Money, Money) {
         let is_all = self.suspends_everything(classes, as_of);
         let until = self.written_off_on.map_or(as_of, |day| day.min(as_of));
         let (mut interest, mut penalties) = (Money::ZERO, Money::ZERO);

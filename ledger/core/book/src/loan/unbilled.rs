@@ -1,8 +1,8 @@
 //! Accrued but unbilled interest, aggregated over all loans of a product.
 //!
-//! A loan's accrual is an [`Unbilled`]: a balance that accrues a fixed amount per tick from a given day (the
+//! A loan's accrual is an [`UnbilledAccrual`]: a balance that accrues a fixed amount per tick from a given day (the
 //! principal of the current period or, if interest is fixed at origination, that interest), less any interest
-//! recognised in advance. Loans with the same rate and clock form one line of [`Accruals`], which stores the
+//! recognised in advance. Loans with the same rate and clock form one line of [`ProductUnbilledInterest`], which stores the
 //! sum of their balances and the sum of each balance times its starting tick. The interest of all these loans
 //! on any day is thus one exact multiplication, rounded once per product, half to even. The cost of a day is
 //! proportional to the number of rates, not of loans.
@@ -46,7 +46,7 @@ pub(crate) struct AccruingBalance {
 
 /// A loan's unbilled accrual, valid until the loan next changes.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Unbilled {
+pub(crate) struct UnbilledAccrual {
     /// The first accruing balance. Few loans have more than one.
     balance: Option<AccruingBalance>,
     additional: Vec<AccruingBalance>,
@@ -54,7 +54,7 @@ pub(crate) struct Unbilled {
     recognised_early: Money,
 }
 
-impl Unbilled {
+impl UnbilledAccrual {
     /// Creates an accrual with a single balance.
     pub(crate) fn of(balance: AccruingBalance, recognised_early: Money) -> Self {
         Self { balance: Some(balance), additional: Vec::new(), recognised_early }
@@ -106,7 +106,7 @@ impl Unbilled {
 
 /// The aggregate of the loans with the same rate and the same way of counting days as ticks.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct AccrualLine {
+pub(crate) struct SameRateAccrualGroup {
     /// The sum of the accruing balances.
     pub(crate) sum: i128,
     /// The sum of each balance times its starting tick.
@@ -115,8 +115,8 @@ pub(crate) struct AccrualLine {
 
 /// The unbilled interest of a product's loans.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Accruals {
-    pub(crate) lines: BTreeMap<TickRate, AccrualLine>,
+pub(crate) struct ProductUnbilledInterest {
+    pub(crate) lines: BTreeMap<TickRate, SameRateAccrualGroup>,
     /// Interest recognised before it accrued.
     pub(crate) recognised_early: Money,
     /// The amount posted to the general ledger.
@@ -125,14 +125,14 @@ pub(crate) struct Accruals {
     pub(crate) posted_for_moved_loans: Money,
 }
 
-impl Accruals {
+impl ProductUnbilledInterest {
     /// Returns whether nothing is accruing and nothing is posted.
     pub(crate) fn is_idle(&self) -> bool {
         self.lines.is_empty() && self.recognised_early.is_zero() && self.posted.is_zero()
     }
 
     /// Replaces a loan's accrual `before` with `after`.
-    pub(crate) fn replace(&mut self, before: &Unbilled, after: &Unbilled) {
+    pub(crate) fn replace(&mut self, before: &UnbilledAccrual, after: &UnbilledAccrual) {
         if before == after {
             return;
         }
@@ -155,7 +155,12 @@ impl Accruals {
 
     /// Returns the change in the total as of a day, rounded to the fen, if a loan's accrual changes from
     /// `before` to `after`.
-    pub(crate) fn change(&self, before: &Unbilled, after: &Unbilled, day: Day) -> Money {
+    pub(crate) fn total_change_if_replaced(
+        &self,
+        before: &UnbilledAccrual,
+        after: &UnbilledAccrual,
+        day: Day,
+    ) -> Money {
         let is_equivalent = before == after || (before.is_zero_on(day) && after.is_zero_on(day));
         if is_equivalent {
             return Money::ZERO;
@@ -175,14 +180,14 @@ impl Accruals {
         let (Some(signed_sum), Some(ticks)) = (signed_sum, ticks) else {
             panic!("sums of money times ticks are bounded")
         };
-        self.add_line(balance.rate, AccrualLine { sum: signed_sum, ticks });
+        self.add_line(balance.rate, SameRateAccrualGroup { sum: signed_sum, ticks });
     }
 
-    fn add_line(&mut self, rate: TickRate, other: AccrualLine) {
+    fn add_line(&mut self, rate: TickRate, other: SameRateAccrualGroup) {
         let line = self.lines.entry(rate).or_default();
         line.sum = line.sum.checked_add(other.sum).expect("sums of money are bounded");
         line.ticks = line.ticks.checked_add(other.ticks).expect("sums of money times ticks are bounded");
-        if *line == AccrualLine::default() {
+        if *line == SameRateAccrualGroup::default() {
             self.lines.remove(&rate);
         }
     }
@@ -193,14 +198,15 @@ impl Accruals {
         let exact = self.exact_as_of(day);
         let magnitude = if exact < BigRational::zero() { -&exact } else { exact.clone() };
         let rounded = RoundingMode::HalfEven.round(&magnitude, fen_terms::Money::new(1));
-        let rounded =
-            super::conversion::from_terms(rounded.expect("interest on bounded principal is bounded"));
+        let rounded = super::conversion::from_schedule_money(
+            rounded.expect("interest on bounded principal is bounded"),
+        );
         if exact < BigRational::zero() { -rounded } else { rounded }
     }
 
     /// Returns the same amount without rounding.
     pub(crate) fn exact_as_of(&self, day: Day) -> BigRational {
-        let mut exact = -super::rational::exact(self.recognised_early);
+        let mut exact = -super::rational::money_to_rational(self.recognised_early);
         for (rate, line) in &self.lines {
             let per_tick = BigRational::new(BigInt::from(rate.numerator), BigInt::from(rate.denominator));
             exact += (to_rational(line.sum) * to_rational(rate.clock.at(day)) - to_rational(line.ticks))
@@ -216,12 +222,12 @@ fn to_rational(number: impl Into<BigInt>) -> BigRational {
 
 impl LoanLifecycle<'_> {
     /// Returns the loan's unbilled accrual as of a day.
-    pub(crate) fn unbilled(&self, product: &Product, as_of: Day) -> Unbilled {
+    pub(crate) fn unbilled(&self, product: &Product, as_of: Day) -> UnbilledAccrual {
         let is_derecognised =
             self.written_off_on.is_some() || self.charged_off.is_some() || self.sold.is_some();
         let is_settled = self.is_settled_early || !self.outstanding().total().is_positive();
         if is_derecognised || (!is_settled && classify(self, product, as_of).is_non_accrual) {
-            return Unbilled::default();
+            return UnbilledAccrual::default();
         }
         let mut unbilled = if is_settled { self.unbilled_subsidy(as_of) } else { self.gross_unbilled(as_of) };
         // Arrears that are held in suspense are a receivable, not an accrual.
@@ -231,7 +237,7 @@ impl LoanLifecycle<'_> {
             }
         }
         if !product.funders.is_empty() && self.posting_behaviour.separates_funder_interest() {
-            let recognised = super::recognition::earned(self, as_of).interest;
+            let recognised = super::recognition::income_earned_until(self, as_of).interest;
             unbilled.retain_bank_share(recognised, &product.funders);
         }
         unbilled
@@ -240,24 +246,29 @@ impl LoanLifecycle<'_> {
     /// Returns the unbilled interest accrued before a day, less interest recognised in advance, rounded to
     /// the fen.
     pub(super) fn accrued_by(&self, day: Day) -> Money {
-        let mut accruals = Accruals::default();
-        accruals
-            .replace(&Unbilled::default(), &self.gross_unbilled(day).started_by(day, self.event_behaviour));
+        let mut accruals = ProductUnbilledInterest::default();
+        accruals.replace(
+            &UnbilledAccrual::default(),
+            &self.gross_unbilled(day).started_by(day, self.event_behaviour),
+        );
         accruals.as_of(day)
     }
 
     /// Returns the accrual of a settled loan: the subsidy for the days before the settlement, which is billed
     /// on the next due date.
-    fn unbilled_subsidy(&self, as_of: Day) -> Unbilled {
+    fn unbilled_subsidy(&self, as_of: Day) -> UnbilledAccrual {
         let is_accrued = self.posting_behaviour.accrues_subsidy_after_settlement()
             && self.contract.behaviour.settles_on_sufficient_repayment();
         let future = self.rows.iter().filter(|row| is_accrued && row.due_on > as_of);
-        Unbilled { recognised_early: -future.map(|row| row.subsidised).sum::<Money>(), ..Unbilled::default() }
+        UnbilledAccrual {
+            recognised_early: -future.map(|row| row.subsidised).sum::<Money>(),
+            ..UnbilledAccrual::default()
+        }
     }
 
     /// Returns the balances that accrue in the current periods, for all parties combined.
-    fn gross_unbilled(&self, as_of: Day) -> Unbilled {
-        let mut unbilled = Unbilled::default();
+    fn gross_unbilled(&self, as_of: Day) -> UnbilledAccrual {
+        let mut unbilled = UnbilledAccrual::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);
         let grace = self.grace_of_instalments();
         if let Some(current) = instalments().position(|row| row.due_on > as_of) {
@@ -291,7 +302,7 @@ impl LoanLifecycle<'_> {
 
     /// Adds the balances that accrue an instalment's interest, each from its first day. A balance that stops
     /// accruing is offset by a negative balance from that day.
-    fn add_accruing_balances(&self, row: &Row, as_of: Day, unbilled: &mut Unbilled) {
+    fn add_accruing_balances(&self, row: &Row, as_of: Day, unbilled: &mut UnbilledAccrual) {
         let Some(span) = &row.span else { return };
         let mut accruing: Vec<(AccruingBalance, Day)> = Vec::new();
         if self.is_interest_fixed() {
@@ -303,7 +314,7 @@ impl LoanLifecycle<'_> {
                 InterestOn::Balance => Some(row.due_on),
             };
             let (day_count, accrual) = (self.contract.terms.day_count, self.contract.terms.accrual);
-            for (from, to) in self.intervals(row.from, row.due_on, actual_until) {
+            for (from, to) in self.constant_balance_intervals(row.from, row.due_on, actual_until) {
                 let sum = self.accruing_balance_on(from, actual_until).or_zero();
                 let rate = Accruing { rate: self.rate_on(from), day_count, accrual }.tick_rate(span);
                 match accruing.last_mut() {

@@ -213,7 +213,7 @@ impl Loans {
             owed_today: lifecycle.owed_today(as_of),
             rate: lifecycle.rate_on(as_of),
             payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
-            given_up: write_off(loan, &lifecycle),
+            given_up: amounts_at_write_off(loan, &lifecycle),
             watched_until: watch_ends(&lifecycle, self.product_of(loan)).filter(|end| as_of < *end),
             standing: reported_status(&lifecycle, self.product_of(loan), as_of),
             owner: lifecycle.sold.map(|sold| sold.owner),
@@ -225,12 +225,12 @@ impl Loans {
 }
 
 /// Returns the amounts owed when the loan was first charged off or written off, excluding future interest.
-fn write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
+fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
     let sort_key = |event: &Event| (event.takes_effect_on(), event.sequence);
     let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
     let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
     let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
-    let mut lifecycle = loan.fold(&before, first.0).ok()?;
+    let mut lifecycle = loan.replay_events(&before, first.0).ok()?;
     if current.charged_off.is_none() {
         lifecycle.event_behaviour = loan.event_behaviours.of(first.1).max(loan.contract.behaviour);
         lifecycle.apply_unearned_interest(first.0);

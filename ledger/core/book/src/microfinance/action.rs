@@ -29,7 +29,7 @@ named! {
 
 /// The percentage of each kind of cover that a product deducts from the principal before provisioning.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct CoverPolicy {
+pub struct ProvisionCoverPolicy {
     /// The weight of the savings held from guarantors.
     pub guarantee: Percent,
     /// The weight of pledged collateral.
@@ -140,7 +140,7 @@ pub enum MicrofinanceAction {
         /// The loan product.
         product_id: ProductId,
         /// The weights.
-        policy: CoverPolicy,
+        policy: ProvisionCoverPolicy,
     },
     /// Delivers a message from another shard to the account. A cluster rejects it from its clients.
     Message(Box<SecurityMessage>),

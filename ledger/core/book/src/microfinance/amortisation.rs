@@ -34,7 +34,7 @@ fn fixed_point_mul(one: u128, other: u128) -> u128 {
 }
 
 /// Returns `v^days` and `v + v^2 + ... + v^days`. Doubling needs no division, so it is precise for low rates.
-fn annuity(discount: u128, days: u32) -> (u128, u128) {
+fn discount_and_annuity_factors(discount: u128, days: u32) -> (u128, u128) {
     let (mut power, mut sum) = (FIXED_POINT_ONE, 0_u128);
     for bit in (0..u32::BITS.saturating_sub(days.leading_zeros())).rev() {
         sum = fixed_point_mul(sum, FIXED_POINT_ONE.saturating_add(power));
@@ -49,7 +49,7 @@ fn annuity(discount: u128, days: u32) -> (u128, u128) {
 
 impl Amortisation {
     /// Finds the effective rate of valid terms by bisection.
-    pub(crate) fn solve(terms: &TakingsTerms, disbursed_on: Day) -> Self {
+    pub(crate) fn solve_effective_rate(terms: &TakingsTerms, disbursed_on: Day) -> Self {
         let with = |discount: u64| Self::with_discount(terms, disbursed_on, discount);
         let (mut low, mut high) = (0_u64, 1_u64 << FRACTION_BITS);
         let amount = terms.amount.get().saturating_mul(FIXED_POINT_ONE);
@@ -84,7 +84,7 @@ impl Amortisation {
         let last =
             self.paid_after_payments(self.payments).saturating_sub(self.paid_after_payments(before_last));
         let discount = u128::from(self.discount);
-        let (power, sum) = annuity(discount, level);
+        let (power, sum) = discount_and_annuity_factors(discount, level);
         self.payment.saturating_mul(sum).saturating_add(last.saturating_mul(fixed_point_mul(power, discount)))
     }
 
@@ -97,7 +97,7 @@ impl Amortisation {
     }
 
     /// Returns the part of the fee that a total repayment has earned.
-    pub(crate) fn earned(&self, repaid: Money) -> Money {
+    pub(crate) fn fee_earned(&self, repaid: Money) -> Money {
         let repaid = repaid.to_amount().get();
         let count = u32::try_from(repaid.checked_div(self.payment).unwrap_or(0)).unwrap_or(u32::MAX);
         let next = count.saturating_add(1);

@@ -1,15 +1,15 @@
 //! The encoding of microfinance operations for the log, and of their state for checkpoints and the digest.
 
-use super::action::{CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction as Action};
+use super::action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, ProvisionCoverPolicy};
 use super::amortisation::Amortisation;
-use super::register::Microfinance;
+use super::register::MicrofinanceRegister;
 use super::remote::codec::{read_link, write_link};
-use super::remote::{RemoteSecurity, SecurityMessage};
-use super::security::{Collateral, Group, Guarantee, LoanSecurity, VALUATIONS_MAX};
+use super::remote::{CrossShardLoanSecurity, SecurityMessage};
+use super::security::{Collateral, Guarantee, JointLiabilityGroup, LoanSecurity, RETAINED_VALUATIONS_MAX};
 use super::takings::{PeriodRepayments, TakingsLoan};
-use super::takings_account::{Refund, RepaymentInterval};
+use super::takings_account::{RepaymentInterval, SaleReversalRefund};
 use super::terms::TakingsTerms;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use std::collections::BTreeSet;
@@ -17,25 +17,25 @@ use std::collections::BTreeSet;
 /// The first byte of the encoded state.
 const STATE_VERSION: u8 = 1;
 
-fn write_money(writer: &mut Writer, amounts: &[Money]) {
+fn write_money(writer: &mut FieldWriter, amounts: &[Money]) {
     for amount in amounts {
         writer.u128(amount.get().cast_unsigned());
     }
 }
 
-fn read_money(reader: &mut Reader<'_>) -> Option<Money> {
+fn read_money(reader: &mut FieldReader<'_>) -> Option<Money> {
     reader.u128().map(|bits| Money::new(bits.cast_signed()))
 }
 
-fn write_count(writer: &mut Writer, count: usize) {
+fn write_count(writer: &mut FieldWriter, count: usize) {
     writer.u32(u32::try_from(count).unwrap_or(u32::MAX));
 }
 
-fn read_count(reader: &mut Reader<'_>) -> Option<usize> {
+fn read_count(reader: &mut FieldReader<'_>) -> Option<usize> {
     usize::try_from(reader.u32()?).ok()
 }
 
-fn write_terms(writer: &mut Writer, terms: &TakingsTerms) {
+fn write_terms(writer: &mut FieldWriter, terms: &TakingsTerms) {
     for amount in [terms.amount, terms.fee, terms.minimum, terms.yearly_takings] {
         writer.amount(amount);
     }
@@ -46,7 +46,7 @@ fn write_terms(writer: &mut Writer, terms: &TakingsTerms) {
     }
 }
 
-fn read_terms(reader: &mut Reader<'_>) -> Option<TakingsTerms> {
+fn read_terms(reader: &mut FieldReader<'_>) -> Option<TakingsTerms> {
     Some(TakingsTerms {
         amount: reader.amount()?,
         fee: reader.amount()?,
@@ -60,21 +60,21 @@ fn read_terms(reader: &mut Reader<'_>) -> Option<TakingsTerms> {
     })
 }
 
-fn write_policy(writer: &mut Writer, policy: &CoverPolicy) {
+fn write_policy(writer: &mut FieldWriter, policy: &ProvisionCoverPolicy) {
     for weight in [policy.guarantee, policy.collateral, policy.group] {
         writer.percent(weight);
     }
 }
 
-fn read_policy(reader: &mut Reader<'_>) -> Option<CoverPolicy> {
-    Some(CoverPolicy {
+fn read_policy(reader: &mut FieldReader<'_>) -> Option<ProvisionCoverPolicy> {
+    Some(ProvisionCoverPolicy {
         guarantee: reader.percent()?,
         collateral: reader.percent()?,
         group: reader.percent()?,
     })
 }
 
-impl Writer {
+impl FieldWriter {
     fn tagged_ids(&mut self, tag: u8, fields: &[u128]) {
         self.u8(tag);
         for field in fields {
@@ -127,7 +127,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn microfinance(&mut self) -> Option<Action> {
         Some(match self.u8()? {
             1 => {
@@ -160,9 +160,9 @@ impl Reader<'_> {
                 owner: self.account()?,
                 collateral_id: self.u128()?,
             },
-            10 => {
-                Action::SetGroup { members: self.list(GROUP_MEMBERS_MAX.saturating_sub(1), Reader::account)? }
-            }
+            10 => Action::SetGroup {
+                members: self.list(GROUP_MEMBERS_MAX.saturating_sub(1), FieldReader::account)?,
+            },
             11 => Action::SecureByGroup { loan_id: self.u128()? },
             12 => Action::CallGroup { id: self.u128()?, loan_id: self.u128()? },
             13 => Action::SetCoverPolicy { product_id: self.u128()?, policy: read_policy(self)? },
@@ -172,7 +172,7 @@ impl Reader<'_> {
     }
 }
 
-fn write_loan(writer: &mut Writer, loan: &TakingsLoan) {
+fn write_loan(writer: &mut FieldWriter, loan: &TakingsLoan) {
     write_terms(writer, &loan.terms);
     writer.day(loan.disbursed_on);
     writer.u128(loan.id);
@@ -185,10 +185,10 @@ fn write_loan(writer: &mut Writer, loan: &TakingsLoan) {
     write_money(writer, &[loan.repaid, loan.repaid_unidentified, loan.fee_earned, loan.provision]);
     writer.optional(loan.repaid_at_write_off, |writer, repaid| write_money(writer, &[repaid]));
     writer.day(loan.as_of);
-    writer.optional(loan.wakes_on, Writer::day);
+    writer.optional(loan.wakes_on, FieldWriter::day);
 }
 
-fn read_loan(reader: &mut Reader<'_>) -> Option<TakingsLoan> {
+fn read_loan(reader: &mut FieldReader<'_>) -> Option<TakingsLoan> {
     let terms = read_terms(reader).filter(|terms| terms.first_contradiction().is_none())?;
     let disbursed_on = reader.day()?;
     Some(TakingsLoan {
@@ -211,11 +211,11 @@ fn read_loan(reader: &mut Reader<'_>) -> Option<TakingsLoan> {
         provision: read_money(reader)?,
         repaid_at_write_off: reader.optional(read_money)?,
         as_of: reader.day()?,
-        wakes_on: reader.optional(Reader::day)?,
+        wakes_on: reader.optional(FieldReader::day)?,
     })
 }
 
-fn write_security(writer: &mut Writer, security: &LoanSecurity) {
+fn write_security(writer: &mut FieldWriter, security: &LoanSecurity) {
     writer.u128(security.borrower.get());
     writer.u128(security.product_id);
     writer.flag(security.is_owed);
@@ -233,7 +233,7 @@ fn write_security(writer: &mut Writer, security: &LoanSecurity) {
     write_money(writer, &[security.group_called, security.relief]);
 }
 
-fn read_guarantee(reader: &mut Reader<'_>) -> Option<Guarantee> {
+fn read_guarantee(reader: &mut FieldReader<'_>) -> Option<Guarantee> {
     Some(Guarantee {
         amount: read_money(reader)?,
         liability: read_money(reader)?,
@@ -243,23 +243,23 @@ fn read_guarantee(reader: &mut Reader<'_>) -> Option<Guarantee> {
     })
 }
 
-fn read_security(reader: &mut Reader<'_>) -> Option<LoanSecurity> {
+fn read_security(reader: &mut FieldReader<'_>) -> Option<LoanSecurity> {
     Some(LoanSecurity {
         borrower: reader.account()?,
         product_id: reader.u128()?,
         is_owed: reader.flag()?,
         guarantees: reader.map(|reader| Some((reader.account()?, read_guarantee(reader)?)))?,
         pledges: reader.map(|reader| Some(((reader.account()?, reader.u128()?), read_money(reader)?)))?,
-        group: reader.optional(Reader::account)?,
+        group: reader.optional(FieldReader::account)?,
         group_called: read_money(reader)?,
         relief: read_money(reader)?,
     })
 }
 
-impl Microfinance {
+impl MicrofinanceRegister {
     /// Serialises the state. The result is empty for a book that has none.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         if *self != Self::default() {
             writer.u8(STATE_VERSION);
             self.write_takings(&mut writer);
@@ -275,7 +275,7 @@ impl Microfinance {
 
     /// Restores the state from the zero-padded bytes of a checkpoint.
     pub(crate) fn restore(bytes: &[u8]) -> Result<Self, String> {
-        let (mut state, mut reader) = (Self::default(), Reader::new(bytes));
+        let (mut state, mut reader) = (Self::default(), FieldReader::new(bytes));
         let is_valid = reader.is_at_end()
             || reader.u8() == Some(STATE_VERSION)
                 && state.read_takings(&mut reader).is_some()
@@ -285,7 +285,7 @@ impl Microfinance {
         is_valid.then_some(state).ok_or_else(error)
     }
 
-    fn write_takings(&self, writer: &mut Writer) {
+    fn write_takings(&self, writer: &mut FieldWriter) {
         write_count(writer, self.accounts.values().count());
         for (slot, account) in self.accounts.iter_with_slots() {
             writer.u32(slot);
@@ -306,12 +306,12 @@ impl Microfinance {
                 writer.u128(id.get());
                 write_count(writer, refund.loan);
                 write_money(writer, &[refund.amount]);
-                writer.optional(refund.paid_on, Writer::day);
+                writer.optional(refund.paid_on, FieldWriter::day);
             });
         }
     }
 
-    fn read_takings(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+    fn read_takings(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         for _ in 0..reader.u32()? {
             let slot = AccountSlot::new(reader.u32()?);
             for _ in 0..reader.u32()? {
@@ -332,14 +332,18 @@ impl Microfinance {
                 let loan = read_count(reader).filter(|index| *index < loans)?;
                 Some((
                     id,
-                    Refund { loan, amount: read_money(reader)?, paid_on: reader.optional(Reader::day)? },
+                    SaleReversalRefund {
+                        loan,
+                        amount: read_money(reader)?,
+                        paid_on: reader.optional(FieldReader::day)?,
+                    },
                 ))
             })?;
         }
         Some(())
     }
 
-    fn write_securities(&self, writer: &mut Writer) {
+    fn write_securities(&self, writer: &mut FieldWriter) {
         writer.map(&self.collateral, |writer, ((owner, id), item)| {
             writer.u128(owner.get());
             writer.u128(*id);
@@ -377,18 +381,18 @@ impl Microfinance {
         self.remote.write(writer);
     }
 
-    fn read_securities(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+    fn read_securities(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         self.collateral = reader.map(|reader| {
             let key = (reader.account()?, reader.u128()?);
             let kind = CollateralKind::from_number(reader.u8()?)?;
             let valuations =
-                reader.list(VALUATIONS_MAX, |reader| Some((reader.day()?, read_money(reader)?)))?;
+                reader.list(RETAINED_VALUATIONS_MAX, |reader| Some((reader.day()?, read_money(reader)?)))?;
             Some((key, Collateral { kind, valuations, loans: BTreeSet::new() }))
         })?;
         self.groups = reader.map(|reader| {
-            let members = reader.list(GROUP_MEMBERS_MAX, Reader::account)?;
+            let members = reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?;
             let leader = *members.first()?;
-            Some((leader, Group { members, loans: BTreeSet::new() }))
+            Some((leader, JointLiabilityGroup { members, loans: BTreeSet::new() }))
         })?;
         self.secured = reader.map(|reader| Some((reader.u128()?, read_security(reader)?)))?;
         self.policies = reader.map(|reader| Some((reader.u128()?, read_policy(reader)?)))?;
@@ -400,7 +404,7 @@ impl Microfinance {
             (0..reader.u32()?).map(|_| Some((reader.day()?, reader.u128()?))).collect::<Option<_>>()?;
         self.called_repayments =
             reader.map(|reader| Some((reader.u128()?, (read_link(reader)?, read_money(reader)?))))?;
-        self.remote = RemoteSecurity::read(reader)?;
+        self.remote = CrossShardLoanSecurity::read(reader)?;
         for (leader, group) in &self.groups {
             self.leaders.extend(group.members.iter().map(|member| (*member, *leader)));
         }

@@ -9,7 +9,7 @@ use crate::loan::money::Money;
 use fen_terms::{AnnualCost, Day};
 
 /// The number of projected days that are combined like a period.
-const PROJECTION_DAYS: i32 = 30;
+const PROJECTION_STEP_DAYS: i32 = 30;
 
 /// Cash flows by days since disbursement.
 struct CashFlows(Vec<(i128, i128)>);
@@ -40,13 +40,13 @@ impl CashFlows {
     }
 
     /// Adds daily payments of `pace` after day `first` until `owed` is repaid, and any rest on day `last`.
-    fn project(&mut self, mut owed: Money, pace: Money, (first, last): (i32, i32)) {
+    fn add_projected_payments(&mut self, mut owed: Money, pace: Money, (first, last): (i32, i32)) {
         let mut month = PeriodRepayments::default();
         for day in first.saturating_add(1)..=last {
             let amount = pace.min(owed);
             owed -= amount;
             month.add(amount, day);
-            if day % PROJECTION_DAYS == 0 {
+            if day % PROJECTION_STEP_DAYS == 0 {
                 self.add(core::mem::take(&mut month));
             }
         }
@@ -71,7 +71,7 @@ impl TakingsLoan {
     pub(crate) fn expected_cost(&self) -> Option<AnnualCost> {
         let mut flows = CashFlows::of(self);
         let pace = Money::from_minor(self.amortisation.payment);
-        flows.project(self.terms.total(), pace, (0, self.term_days()));
+        flows.add_projected_payments(self.terms.total(), pace, (0, self.term_days()));
         flows.cost(self.disbursed_on)
     }
 
@@ -87,7 +87,7 @@ impl TakingsLoan {
         for paid in &self.periods {
             flows.add(*paid);
         }
-        flows.project(self.owed(), pace, (elapsed, self.term_days()));
+        flows.add_projected_payments(self.owed(), pace, (elapsed, self.term_days()));
         flows.cost(self.disbursed_on)
     }
 }

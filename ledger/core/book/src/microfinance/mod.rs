@@ -27,8 +27,8 @@ pub(crate) mod takings_account;
 pub(crate) mod terms;
 pub mod view;
 
-pub use action::{CollateralKind, CoverPolicy, GROUP_MEMBERS_MAX, MicrofinanceAction};
-pub use register::Microfinance;
+pub use action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction, ProvisionCoverPolicy};
+pub use register::MicrofinanceRegister;
 pub use remote::SecurityMessage;
 pub use status::MicrofinanceStatus;
 pub use terms::TakingsTerms;

@@ -1,8 +1,8 @@
 //! The state of takings loans and security, with its indexes. The indexes are rebuilt on restore.
 
-use super::action::{CoverPolicy, MicrofinanceAction};
-use super::remote::{PartyRole, RemoteSecurity, SecurityLink};
-use super::security::{Collateral, CollateralKey, Group, LoanSecurity, pro_rata};
+use super::action::{MicrofinanceAction, ProvisionCoverPolicy};
+use super::remote::{CrossShardLoanSecurity, PartyRole, SecurityLink};
+use super::security::{Collateral, CollateralKey, JointLiabilityGroup, LoanSecurity, pro_rata};
 use super::takings::TakingsLoan;
 use super::takings_account::TakingsAccount;
 use crate::accounts::slot_to_index;
@@ -44,20 +44,20 @@ impl TakingsAccounts {
 
 /// The takings loans and the security of a book.
 #[derive(Default, PartialEq, Eq, Debug)]
-pub struct Microfinance {
+pub struct MicrofinanceRegister {
     pub(crate) accounts: TakingsAccounts,
     pub(crate) secured: BTreeMap<LoanId, LoanSecurity>,
     pub(crate) collateral: BTreeMap<CollateralKey, Collateral>,
     /// The groups, by their leader's account.
-    pub(crate) groups: BTreeMap<AccountId, Group>,
-    pub(crate) policies: BTreeMap<ProductId, CoverPolicy>,
+    pub(crate) groups: BTreeMap<AccountId, JointLiabilityGroup>,
+    pub(crate) policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
     /// The payments that were requested on each loan, by id, and whether they were applied.
     pub(crate) payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
     /// The secured loans whose provision relief day-end must recalculate at the start of a day.
     pub(crate) stale: BTreeSet<(Day, LoanId)>,
     /// The party and the amount of each event of an ordinary loan that a call caused, for its reversal.
     pub(crate) called_repayments: BTreeMap<u128, (SecurityLink, Money)>,
-    pub(crate) remote: RemoteSecurity,
+    pub(crate) remote: CrossShardLoanSecurity,
 
     /// One bit for each account slot with a takings loan, so that other transfers need no search.
     flagged: Vec<u64>,
@@ -70,7 +70,7 @@ pub struct Microfinance {
     pub(crate) guaranteed: BTreeSet<(AccountId, LoanId)>,
 }
 
-impl Microfinance {
+impl MicrofinanceRegister {
     /// Returns whether any account has or had a takings loan. Transfers then need more timestamps; see
     /// [`Book::timestamp_count`](crate::Book::timestamp_count).
     #[inline]
@@ -96,7 +96,7 @@ impl Microfinance {
 
     /// Returns whether the borrower owes anything on a takings loan of this account.
     pub(crate) fn is_owed_by(&self, slot: AccountSlot) -> bool {
-        self.account(slot).is_some_and(|account| account.active().is_some())
+        self.account(slot).is_some_and(|account| account.active_loan_index().is_some())
     }
 
     /// Adds a takings loan and returns its location.

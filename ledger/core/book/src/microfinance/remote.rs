@@ -49,7 +49,7 @@ pub(crate) struct SecurityLink {
 }
 
 /// The party, its role and the loan.
-pub(crate) type CommitmentKey = (AccountId, PartyRole, LoanId);
+pub(crate) type PartyCommitmentKey = (AccountId, PartyRole, LoanId);
 
 impl SecurityLink {
     /// Returns the lowest possible link of a loan.
@@ -58,14 +58,14 @@ impl SecurityLink {
         Self { loan_id, party, role, borrower: AccountId::ZERO, product_id: 0 }
     }
 
-    pub(crate) const fn commitment_key(&self) -> CommitmentKey {
+    pub(crate) const fn commitment_key(&self) -> PartyCommitmentKey {
         (self.party, self.role, self.loan_id)
     }
 }
 
 /// The state that the borrower's book requests for a party.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct LinkRequest {
+pub(crate) struct SecurityLinkRequest {
     /// The number of the request, starting at 1.
     pub(crate) sequence: u64,
     /// The amount guaranteed or pledged, or zero after a release.
@@ -78,7 +78,7 @@ pub(crate) struct LinkRequest {
 
 /// The state of a party, as its own book reports it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct LinkReport {
+pub(crate) struct SecurityLinkReport {
     /// The number of the last request that was applied.
     pub(crate) sequence: u64,
     /// The total that the party has paid for this loan.
@@ -91,14 +91,14 @@ pub(crate) struct LinkReport {
 
 /// The borrower's side of a link.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct LinkState {
+pub(crate) struct BorrowerLinkState {
     /// The latest request.
-    pub(crate) request: LinkRequest,
+    pub(crate) request: SecurityLinkRequest,
     /// The total that the party's payments have repaid.
     pub(crate) applied: Money,
     /// The amount that is called and not collected yet.
     pub(crate) called: Money,
-    /// The last reported [`LinkReport::available`].
+    /// The last reported [`SecurityLinkReport::available`].
     pub(crate) available: Option<Money>,
 }
 
@@ -107,7 +107,7 @@ pub(crate) struct LinkState {
 pub(crate) struct PartyCommitment {
     pub(crate) link: SecurityLink,
     /// The last request, as far as it could be fulfilled.
-    pub(crate) applied: LinkRequest,
+    pub(crate) applied: SecurityLinkRequest,
 }
 
 /// The content of a message. The inquiries and [`Self::Outbox`] are only sent as queries.
@@ -128,8 +128,8 @@ pub(crate) enum SecurityPayload {
     /// The sender's account has passed an inquiry.
     Confirmed,
     Rejected(MicrofinanceStatus),
-    Request(SecurityLink, LinkRequest),
-    Report(SecurityLink, LinkReport),
+    Request(SecurityLink, SecurityLinkRequest),
+    Report(SecurityLink, SecurityLinkReport),
     /// A version of the sender's group.
     Group(u64, Vec<AccountId>),
     /// The sender's shard has this version of the recipient's group.
@@ -145,7 +145,7 @@ pub struct SecurityMessage {
 
 impl SecurityMessage {
     /// Returns the query for the undelivered messages of the recipient's account and of one of its loans.
-    pub const fn outbox(loan_id: LoanId) -> Self {
+    pub const fn outbox_query(loan_id: LoanId) -> Self {
         Self { from: AccountId::ZERO, payload: SecurityPayload::Outbox(loan_id) }
     }
 
@@ -157,29 +157,29 @@ impl SecurityMessage {
 
 /// The state of a book that concerns parties and borrowers on other shards.
 #[derive(Default, PartialEq, Eq, Debug)]
-pub(crate) struct RemoteSecurity {
+pub(crate) struct CrossShardLoanSecurity {
     /// The accounts of other shards that have passed an inquiry.
     pub(crate) confirmed: BTreeSet<AccountId>,
-    pub(crate) links: BTreeMap<SecurityLink, LinkState>,
+    pub(crate) links: BTreeMap<SecurityLink, BorrowerLinkState>,
     /// The links whose latest request has no report yet.
     pub(crate) unacknowledged: BTreeSet<SecurityLink>,
-    pub(crate) commitments: BTreeMap<CommitmentKey, PartyCommitment>,
+    pub(crate) commitments: BTreeMap<PartyCommitmentKey, PartyCommitment>,
     /// The pledges whose cover may have changed since their last request.
-    pub(crate) revalued: BTreeSet<CommitmentKey>,
+    pub(crate) revalued: BTreeSet<PartyCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
     pub(crate) group_versions: BTreeMap<AccountId, u64>,
     /// The leaders and the members whose shards lack the latest version.
     pub(crate) outdated_members: BTreeSet<(AccountId, AccountId)>,
 }
 
-impl RemoteSecurity {
+impl CrossShardLoanSecurity {
     /// Returns a link's state, which is empty if nothing has been exchanged yet.
-    pub(crate) fn state(&self, link: &SecurityLink) -> LinkState {
+    pub(crate) fn state(&self, link: &SecurityLink) -> BorrowerLinkState {
         self.links.get(link).copied().unwrap_or_default()
     }
 
     /// Returns the total of a loan's calls that are not collected yet.
-    pub(crate) fn called(&self, loan_id: LoanId) -> Money {
+    pub(crate) fn uncollected_calls_total(&self, loan_id: LoanId) -> Money {
         let links = self.links.range(SecurityLink::first_of(loan_id)..);
         links.take_while(|(link, _)| link.loan_id == loan_id).map(|(_, state)| state.called).sum()
     }
@@ -195,10 +195,10 @@ impl RemoteSecurity {
     }
 
     /// Has the cover from an item reported to the borrowers on other shards.
-    pub(crate) fn revalue(&mut self, (owner, id): (AccountId, u128)) {
+    pub(crate) fn queue_cover_reports(&mut self, (owner, id): (AccountId, u128)) {
         let owed =
             self.commitments_of(owner, PartyRole::Owner(id)).filter(|one| one.applied.held.is_positive());
-        let keys: Vec<CommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
+        let keys: Vec<PartyCommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
         self.revalued.extend(keys);
     }
 }

@@ -10,10 +10,10 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of guarantees, and of pledges, for one loan.
-pub(crate) const SECURITIES_MAX: usize = 30;
+pub(crate) const SECURITIES_PER_LOAN_MAX: usize = 30;
 
 /// The number of valuations that an item retains. History has all of them.
-pub(crate) const VALUATIONS_MAX: usize = 100;
+pub(crate) const RETAINED_VALUATIONS_MAX: usize = 100;
 
 /// An item of collateral: its owner's account and its id.
 pub(crate) type CollateralKey = (AccountId, u128);
@@ -92,7 +92,7 @@ impl Collateral {
 
 /// A joint-liability group.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Group {
+pub(crate) struct JointLiabilityGroup {
     /// The members' accounts, the leader's first.
     pub(crate) members: Vec<AccountId>,
     /// The loans for which it is liable.

@@ -81,7 +81,7 @@ impl TakingsLoan {
             product_version: product.1,
             terms,
             disbursed_on: today,
-            amortisation: Amortisation::solve(&terms, today),
+            amortisation: Amortisation::solve_effective_rate(&terms, today),
             periods: Vec::new(),
             repaid: Money::ZERO,
             repaid_unidentified: Money::ZERO,
@@ -99,14 +99,14 @@ impl TakingsLoan {
     }
 
     /// Returns the amount disbursed less the principal repaid before any write-off.
-    pub(crate) fn balance(&self) -> Money {
+    pub(crate) fn principal_before_write_off(&self) -> Money {
         let repaid = self.repaid_at_write_off.unwrap_or(self.repaid);
         Money::from_minor(self.terms.amount.get()) - (repaid - self.fee_earned)
     }
 
     /// Returns the principal on the balance sheet.
     pub(crate) fn principal(&self) -> Money {
-        if self.repaid_at_write_off.is_some() { Money::ZERO } else { self.balance() }
+        if self.repaid_at_write_off.is_some() { Money::ZERO } else { self.principal_before_write_off() }
     }
 
     pub(crate) fn recovered(&self) -> Money {
@@ -116,7 +116,7 @@ impl TakingsLoan {
     pub(crate) fn position(&self) -> Position {
         let mut position = Position::default();
         let role = if self.repaid_at_write_off.is_some() { Role::WrittenOff } else { Role::Principal };
-        position[role] = self.balance();
+        position[role] = self.principal_before_write_off();
         position[Role::InterestIncome] = -self.fee_earned;
         position[Role::Recovery] = -self.recovered();
         position[Role::ProvisionExpense] = self.provision;
@@ -146,7 +146,7 @@ impl TakingsLoan {
         due_on.map_or(self.terms.final_on, |day| day.min(self.terms.final_on))
     }
 
-    fn minimum(&self) -> Money {
+    fn minimum_payment(&self) -> Money {
         Money::from_minor(self.terms.minimum.get())
     }
 
@@ -155,7 +155,7 @@ impl TakingsLoan {
     fn shortfall(&self, day: Day) -> Money {
         let ended = self.period_of(day);
         let paid = |period: usize| self.periods.get(period).map_or(Money::ZERO, |paid| paid.amount);
-        let unpaid = |unpaid: Money, period| (unpaid + self.minimum() - paid(period)).or_zero();
+        let unpaid = |unpaid: Money, period| (unpaid + self.minimum_payment() - paid(period)).or_zero();
         (0..ended).fold(Money::ZERO, unpaid) - paid(ended)
     }
 
@@ -183,11 +183,11 @@ impl TakingsLoan {
             return None;
         }
         let due_on = self.due_on(self.period_of(day));
-        if self.minimum().is_zero() || due_on == self.terms.final_on {
+        if self.minimum_payment().is_zero() || due_on == self.terms.final_on {
             return Some((self.terms.final_on, not_overdue));
         }
         let counted = (-self.shortfall(day)).or_zero();
-        Some((due_on, (self.minimum() - counted).or_zero().min(not_overdue)))
+        Some((due_on, (self.minimum_payment() - counted).or_zero().min(not_overdue)))
     }
 
     /// Records a repayment of at most the amount owed.
@@ -218,9 +218,9 @@ impl TakingsLoan {
     }
 
     /// Recalculates the fee earned, the provision and the next day on which day-end must process the loan.
-    pub(crate) fn evaluate(&mut self, day: Day, classes: &Classes) {
+    pub(crate) fn update_fee_and_provision(&mut self, day: Day, classes: &Classes) {
         self.as_of = self.as_of.max(day);
-        self.fee_earned = self.amortisation.earned(self.repaid_at_write_off.unwrap_or(self.repaid));
+        self.fee_earned = self.amortisation.fee_earned(self.repaid_at_write_off.unwrap_or(self.repaid));
         let (overdue, days_past_due) = self.arrears(self.as_of);
         self.provision = percent_of(self.principal(), classes.provision_of(classes.class(days_past_due)));
         let retries_collection = overdue.is_positive() && self.repaid_at_write_off.is_none();

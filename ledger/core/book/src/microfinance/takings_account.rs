@@ -5,7 +5,7 @@
 //! repayment. Only the last sale of an interval can have repaid less than the share.
 
 use super::takings::TakingsLoan;
-use super::terms::{RESERVED_CODES, share_of};
+use super::terms::{LEDGER_POSTING_CODES, share_of};
 use crate::loan::money::Money;
 use crate::loan::register::customer;
 use crate::quantity::{Timestamp, TransferId};
@@ -27,7 +27,7 @@ pub(crate) struct RepaymentInterval {
 
 /// The repayment that the reversal of a sale returns to the borrower.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Refund {
+pub(crate) struct SaleReversalRefund {
     /// The loan's index in the account.
     pub(crate) loan: usize,
     pub(crate) amount: Money,
@@ -42,14 +42,14 @@ pub(crate) struct TakingsAccount {
     pub(crate) loans: Vec<TakingsLoan>,
     pub(crate) intervals: Vec<RepaymentInterval>,
     /// The refunds for reversals that another shard has not yet accepted or rejected.
-    pub(crate) refunds_in_flight: BTreeMap<TransferId, Refund>,
+    pub(crate) refunds_in_flight: BTreeMap<TransferId, SaleReversalRefund>,
 }
 
 /// Returns whether a posted credit is a sale for a loan. Cross-shard credits come from a clearing account.
 pub(crate) fn is_sale(record: &Transfer, loan: &TakingsLoan) -> bool {
     let code = record.code.get();
     [0, code].contains(&loan.terms.sale_code)
-        && !RESERVED_CODES.contains(&code)
+        && !LEDGER_POSTING_CODES.contains(&code)
         && !record.flags.contains(TransferFlags::IMPORTED)
         && customer(record.debit_account_id) != customer(record.credit_account_id)
         && !is_reversal(record)
@@ -68,7 +68,7 @@ impl TakingsLoan {
 
 impl TakingsAccount {
     /// Returns the index of the loan that sales currently repay.
-    pub(crate) fn active(&self) -> Option<usize> {
+    pub(crate) fn active_loan_index(&self) -> Option<usize> {
         self.loans.iter().position(|loan| loan.owed().is_positive())
     }
 
@@ -78,7 +78,7 @@ impl TakingsAccount {
 
     /// Updates the intervals after a change at a timestamp, by which `repaid` was repaid.
     pub(crate) fn update_intervals(&mut self, at: Timestamp, repaid: Money) {
-        let active = self.active();
+        let active = self.active_loan_index();
         let open = self.intervals.last_mut().filter(|interval| interval.end.is_none());
         if open.as_ref().map(|interval| interval.loan) == active {
             return;
@@ -90,7 +90,7 @@ impl TakingsAccount {
     }
 
     /// Returns the refund for a credit that was posted on a day.
-    pub(crate) fn refund_for(&self, sale: &Transfer, paid_on: Day) -> Option<Refund> {
+    pub(crate) fn refund_for(&self, sale: &Transfer, paid_on: Day) -> Option<SaleReversalRefund> {
         let interval = self.intervals.iter().rfind(|interval| interval.after < sale.timestamp)?;
         let loan = self.loans.get(interval.loan)?;
         let amount = match interval.end {
@@ -98,14 +98,18 @@ impl TakingsAccount {
             Some((end, repaid)) if end == sale.timestamp => repaid.min(loan.share_of(sale)),
             Some(_) | None => loan.share_of(sale),
         };
-        Some(Refund { loan: interval.loan, amount: amount.min(loan.repaid), paid_on: Some(paid_on) })
+        Some(SaleReversalRefund {
+            loan: interval.loan,
+            amount: amount.min(loan.repaid),
+            paid_on: Some(paid_on),
+        })
     }
 
     /// Returns the refund for the reversal of a sale that was reserved on another shard and posted later.
-    pub(crate) fn refund_for_unidentified(&self, reversal: &Transfer) -> Option<Refund> {
+    pub(crate) fn refund_for_unidentified(&self, reversal: &Transfer) -> Option<SaleReversalRefund> {
         let index = self.loans.iter().rposition(|loan| loan.repaid_unidentified.is_positive())?;
         let loan = self.loans.get(index)?;
         let share = share_of(reversal.amount, loan.terms.share_millionths());
-        Some(Refund { loan: index, amount: share.min(loan.repaid_unidentified), paid_on: None })
+        Some(SaleReversalRefund { loan: index, amount: share.min(loan.repaid_unidentified), paid_on: None })
     }
 }

@@ -7,13 +7,13 @@ use core::ops::RangeInclusive;
 use fen_terms::{Day, Percent};
 
 /// The codes of the ledger's own postings, which are never sales.
-pub(crate) const RESERVED_CODES: RangeInclusive<u16> = 9_000..=9_999;
+pub(crate) const LEDGER_POSTING_CODES: RangeInclusive<u16> = 9_000..=9_999;
 
 /// The maximum number of days from disbursement to the final date.
 const TERM_DAYS_MAX: i32 = 3_660;
 
 /// The maximum number of expected daily payments. It bounds the fixed-point sums of the amortisation.
-const PAYMENTS_MAX: u128 = 30_000;
+const EXPECTED_DAILY_PAYMENTS_MAX: u128 = 30_000;
 
 const MILLION: u128 = 1_000_000;
 
@@ -56,7 +56,8 @@ impl TakingsTerms {
     /// Returns the first rule that the terms violate, regardless of the ledger's state.
     pub fn first_contradiction(&self) -> Option<Status> {
         let takings = self.yearly_takings.get();
-        let is_too_slow = self.expected_daily_share().saturating_mul(PAYMENTS_MAX) < self.total_minor();
+        let is_too_slow =
+            self.expected_daily_share().saturating_mul(EXPECTED_DAILY_PAYMENTS_MAX) < self.total_minor();
         let rules = [
             (self.amount.is_zero() || self.amount.get() > MONEY_MAX, Status::AmountOutOfRange),
             (self.fee > self.amount, Status::FeeExceedsAmount),
@@ -65,7 +66,7 @@ impl TakingsTerms {
             (!(7..=366).contains(&self.period_days), Status::PeriodDaysOutOfRange),
             (![360, 365].contains(&self.year_days), Status::YearDaysOutOfRange),
             (takings > MONEY_MAX || takings > 0 && is_too_slow, Status::YearlyTakingsOutOfRange),
-            (RESERVED_CODES.contains(&self.sale_code), Status::SaleCodeIsReserved),
+            (LEDGER_POSTING_CODES.contains(&self.sale_code), Status::SaleCodeIsReserved),
         ];
         rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
     }

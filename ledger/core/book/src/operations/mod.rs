@@ -23,7 +23,7 @@
 mod table;
 
 use crate::agreement::command::{AgreementAction, Correction};
-use crate::collections::{CollectionAction, CollectionOrder};
+use crate::collections::{CollectionAction, CollectionCaseOperation};
 use crate::loan::order::LoanAction;
 use crate::microfinance::MicrofinanceAction;
 use crate::receivables::order::{ReceivableAction, ReceivableOrder};
@@ -82,7 +82,7 @@ impl OperationArea {
 
 /// The direction in which a loan event moves its amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum LoanPayment {
+pub enum LoanPaymentDirection {
     /// From the customer's account to the loan.
     Collected,
     /// From the loan to the customer's account.
@@ -113,7 +113,7 @@ pub struct OperationSpec {
     /// The account's state before and after the operation, as shown to the approver of a proposal.
     pub state_change: Option<(&'static str, &'static str)>,
     /// The direction of the payment, if a loan event moves its amount through the customer's account.
-    pub payment: Option<LoanPayment>,
+    pub payment: Option<LoanPaymentDirection>,
     /// Whether history represents a loan event by its transfers alone, without a record of its own.
     pub(crate) is_recorded_as_transfers: bool,
     /// Whether a loan event is rejected if the borrower or the specified account's customer is closed.
@@ -121,7 +121,7 @@ pub struct OperationSpec {
 }
 
 /// The values of the optional columns. Every row sets the others.
-const DEFAULTS: OperationSpec = OperationSpec {
+const DEFAULT_OPERATION_SPEC: OperationSpec = OperationSpec {
     name: "",
     area: OperationArea::Loans,
     routing: RoutingKey::Account,
@@ -137,7 +137,7 @@ const DEFAULTS: OperationSpec = OperationSpec {
 };
 
 /// The fields of a new loan or credit line, other than its terms.
-const OPENING_FIELDS: &[&str] = &[
+const LOAN_OPENING_FIELDS: &[&str] = &[
     "product_id",
     "account_id",
     "amount",
@@ -194,7 +194,7 @@ macro_rules! declare {
                         fields: $fields,
                         example: concat!("{\"op\":\"", $name, "\",", $example, "}"),
                         $($property: $value,)*
-                        ..DEFAULTS
+                        ..DEFAULT_OPERATION_SPEC
                     },)*)*
                 }
             }
@@ -206,13 +206,13 @@ macro_rules! declare {
             pub const NAMES: [&'static str; [$($name),*].len()] = [$($name),*];
 
             /// Returns the action's row in the table of write operations.
-            #[allow(unused_variables, reason = "the patterns bind the amounts for `limit_amount`")]
+            #[allow(unused_variables, reason = "the patterns bind the amounts for `amount_towards_limits`")]
             pub const fn operation(&self) -> WriteOperation {
                 match self { $($action => WriteOperation::$operation,)* }
             }
 
             /// Returns the amount in the request that counts towards the caller's limits, in minor units.
-            pub fn limit_amount(&self) -> u128 {
+            pub fn amount_towards_limits(&self) -> u128 {
                 match self { $($action => $amount,)* }
             }
         })*

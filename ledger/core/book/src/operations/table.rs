@@ -12,7 +12,7 @@ LoanAction {
     OpenLine "open_line" Lend AboveAmount {
         action: LoanAction::OpenLine(opening) => opening.amount.get(),
         area: Loans, routing: Account,
-        fields: OPENING_FIELDS,
+        fields: LOAN_OPENING_FIELDS,
         example: r#""id":101,"loan_id":100,"product_id":1,"account_id":1,"amount":"100000""#,
         note: "also the terms that the product leaves open",
         required: &["id", "loan_id", "product_id", "account_id", "amount"],
@@ -22,10 +22,10 @@ LoanAction {
     Disburse "disburse" Lend AboveAmount {
         action: LoanAction::Disburse(opening) => opening.amount.get(),
         area: Loans, routing: Account,
-        fields: OPENING_FIELDS,
+        fields: LOAN_OPENING_FIELDS,
         example: r#""id":102,"loan_id":100,"product_id":1,"account_id":1,"amount":"50000""#,
         note: "also the terms that the product leaves open",
-        payment: Some(LoanPayment::PaidOut),
+        payment: Some(LoanPaymentDirection::PaidOut),
         is_recorded_as_transfers: true,
         required: &["id", "loan_id", "amount"],
         field_types: &[
@@ -40,7 +40,7 @@ LoanAction {
         fields: &["account_id", "amount", "in_advance"],
         example: r#""id":103,"loan_id":100,"amount":"1000""#,
         note: r#"the amount "due" collects what is due that day, up to the available balance"#,
-        payment: Some(LoanPayment::Collected),
+        payment: Some(LoanPaymentDirection::Collected),
         is_recorded_as_transfers: true,
         rejects_closed_customers: true,
         required: &["id", "loan_id", "amount"],
@@ -56,7 +56,7 @@ LoanAction {
         area: Loans, routing: Loan,
         fields: &["account_id", "amount"],
         example: r#""id":104,"loan_id":100,"amount":"1000""#,
-        payment: Some(LoanPayment::Collected),
+        payment: Some(LoanPaymentDirection::Collected),
         is_recorded_as_transfers: true,
         rejects_closed_customers: true,
         required: &["id", "loan_id", "amount"],
@@ -98,7 +98,7 @@ LoanAction {
         area: Loans, routing: Loan,
         fields: &["account_id", "amount"],
         example: r#""id":108,"loan_id":100,"amount":"100""#,
-        payment: Some(LoanPayment::PaidOut),
+        payment: Some(LoanPaymentDirection::PaidOut),
         rejects_closed_customers: true,
         required: &["id", "loan_id", "amount"],
     }
@@ -108,7 +108,7 @@ LoanAction {
         area: Loans, routing: Loan,
         fields: &["account_id", "amount"],
         example: r#""id":109,"loan_id":100,"amount":"100""#,
-        payment: Some(LoanPayment::PaidOut),
+        payment: Some(LoanPaymentDirection::PaidOut),
         rejects_closed_customers: true,
         required: &["id", "loan_id", "amount"],
     }
@@ -152,7 +152,7 @@ LoanAction {
         area: Loans, routing: Loan,
         fields: &["account_id", "amount"],
         example: r#""id":113,"loan_id":100,"amount":"100""#,
-        payment: Some(LoanPayment::Collected),
+        payment: Some(LoanPaymentDirection::Collected),
         required: &["id", "loan_id", "amount"],
     }
     /// Sells a loan.
@@ -184,7 +184,7 @@ LoanAction {
         area: Loans, routing: Loan,
         fields: &["account_id", "amount"],
         example: r#""id":116,"loan_id":100,"amount":"1000""#,
-        payment: Some(LoanPayment::Collected),
+        payment: Some(LoanPaymentDirection::Collected),
         rejects_closed_customers: true,
         required: &["id", "loan_id", "amount"],
         field_types: &[
@@ -381,7 +381,7 @@ AgreementAction {
     }
     /// Assigns a loan to an officer and a branch.
     AssignLoan "assign_loan" Lend Never {
-        action: AgreementAction::Collections(CollectionOrder { act: CollectionAction::Assign { .. }, .. }) => 0,
+        action: AgreementAction::Collections(CollectionCaseOperation { act: CollectionAction::Assign { .. }, .. }) => 0,
         area: Collections, routing: Account,
         fields: &["loan_id", "officer", "branch"],
         example: r#""account_id":1,"loan_id":100,"officer":"anna","branch":"north""#,
@@ -394,7 +394,7 @@ AgreementAction {
     }
     /// Records a borrower's promise to pay.
     PromiseToPay "promise_to_pay" TakeRepayments Never {
-        action: AgreementAction::Collections(CollectionOrder { act: CollectionAction::Promise { .. }, .. }) => 0,
+        action: AgreementAction::Collections(CollectionCaseOperation { act: CollectionAction::Promise { .. }, .. }) => 0,
         area: Collections, routing: Account,
         fields: &["loan_id", "id", "amount", "due_on"],
         example: r#""account_id":1,"loan_id":100,"id":600,"amount":"1000","due_on":"2026-04-01""#,
@@ -403,7 +403,7 @@ AgreementAction {
     }
     /// Records a reminder to a borrower, and publishes it in the change feed.
     Remind "remind" TakeRepayments Never {
-        action: AgreementAction::Collections(CollectionOrder { act: CollectionAction::Remind, .. }) => 0,
+        action: AgreementAction::Collections(CollectionCaseOperation { act: CollectionAction::Remind, .. }) => 0,
         area: Collections, routing: Account,
         fields: &["loan_id"],
         example: r#""account_id":1,"loan_id":100"#,

@@ -9,9 +9,9 @@ use super::columns::{COLUMN_BYTES, PackedRows};
 use std::sync::OnceLock;
 use zerocopy::{FromBytes, Immutable, IntoBytes};
 
-const GROUP_RECORDS: usize = 32;
+const RECORDS_PER_GROUP: usize = 32;
 
-/// The layout of [`GROUP_RECORDS`] consecutive records.
+/// The layout of [`RECORDS_PER_GROUP`] consecutive records.
 #[derive(Clone, Copy)]
 struct RecordGroup {
     /// A bit for each record, set if it is cold.
@@ -21,7 +21,7 @@ struct RecordGroup {
 }
 
 /// A record's position among the hot or the cold records of its page.
-enum Location {
+enum HotOrColdPosition {
     Hot(usize),
     Cold(usize),
 }
@@ -49,7 +49,7 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
             cold_before += cold.count_ones();
             group
         };
-        let groups = is_cold.chunks(GROUP_RECORDS).map(group).collect();
+        let groups = is_cold.chunks(RECORDS_PER_GROUP).map(group).collect();
         let cold_len = is_cold.iter().filter(|is_cold| **is_cold).count();
         let (mut hot, mut cold) =
             (Vec::with_capacity(records.len() - cold_len), Vec::with_capacity(cold_len));
@@ -61,11 +61,15 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     }
 
     #[inline]
-    fn locate(&self, index: usize) -> Location {
-        let (group, bit) = (self.groups[index / GROUP_RECORDS], 1_u32 << (index % GROUP_RECORDS));
+    fn locate(&self, index: usize) -> HotOrColdPosition {
+        let (group, bit) = (self.groups[index / RECORDS_PER_GROUP], 1_u32 << (index % RECORDS_PER_GROUP));
         let cold_before = group.cold_before + (group.cold & (bit - 1)).count_ones();
         let cold_before = usize::try_from(cold_before).unwrap_or(usize::MAX);
-        if group.cold & bit == 0 { Location::Hot(index - cold_before) } else { Location::Cold(cold_before) }
+        if group.cold & bit == 0 {
+            HotOrColdPosition::Hot(index - cold_before)
+        } else {
+            HotOrColdPosition::Cold(cold_before)
+        }
     }
 
     fn unpack(&self, position: usize) -> T {
@@ -82,8 +86,8 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Returns a record. If it is cold, calls `on_unpack`.
     pub(crate) fn get(&self, index: usize, on_unpack: impl FnOnce()) -> &T {
         match self.locate(index) {
-            Location::Hot(position) => &self.hot[position],
-            Location::Cold(position) => {
+            HotOrColdPosition::Hot(position) => &self.hot[position],
+            HotOrColdPosition::Cold(position) => {
                 on_unpack();
                 &self.unpacked()[position]
             }
@@ -93,8 +97,8 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Mutable version of [`PackedPage::get`].
     pub(crate) fn get_mut(&mut self, index: usize, on_unpack: impl FnOnce()) -> &mut T {
         match self.locate(index) {
-            Location::Hot(position) => &mut self.hot[position],
-            Location::Cold(position) => {
+            HotOrColdPosition::Hot(position) => &mut self.hot[position],
+            HotOrColdPosition::Cold(position) => {
                 on_unpack();
                 self.unpacked();
                 self.is_modified = true;
@@ -106,8 +110,8 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
     /// Returns a copy of a record, without unpacking the others.
     pub(crate) fn read(&self, index: usize) -> T {
         match self.locate(index) {
-            Location::Hot(position) => self.hot[position],
-            Location::Cold(position) => {
+            HotOrColdPosition::Hot(position) => self.hot[position],
+            HotOrColdPosition::Cold(position) => {
                 self.unpacked.get().map_or_else(|| self.unpack(position), |unpacked| unpacked[position])
             }
         }

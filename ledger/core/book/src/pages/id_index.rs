@@ -19,8 +19,8 @@
 #![allow(clippy::arithmetic_side_effects, reason = "counts are bounded by the number of pages in a table")]
 
 use super::PAGE_BYTES;
-use super::storage::{SharedPage, Storage};
-use crate::codec::{Reader, Writer};
+use super::storage::{CachedPageSource, SharedPage};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::slots::hash_of;
 use crate::tables::{Table, TablePage};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,24 +28,24 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// An id and its slot. An id may have several slots. Adding an entry twice has no effect.
-pub(crate) type Entry = (u128, u64);
+pub(crate) type IdSlotEntry = (u128, u64);
 
 const ENTRY_BYTES: usize = 24;
 const LEAF_ENTRIES: usize = if cfg!(test) { 16 } else { PAGE_BYTES / ENTRY_BYTES };
 /// The number of leaves in level 0, and the factor by which each further level is larger.
 const FAN_OUT: usize = 8;
 /// The most leaves of the lower level that one compaction step rewrites.
-const OVERLAP_MAX: usize = 16;
+const COMPACTION_LEAVES_MAX: usize = 16;
 /// The number of cached filters: 64 MiB, for 44 million ids.
-const FILTERS_MAX: u32 = if cfg!(test) { 8 } else { 16_384 };
+const CACHED_BLOOM_FILTERS_MAX: u32 = if cfg!(test) { 8 } else { 16_384 };
 /// The size of a leaf's Bloom filter: 12 bits per id.
-const FILTER_WORDS: usize = 512;
+const BLOOM_FILTER_WORDS: usize = 512;
 /// All indexes share one table. The low bits of a page number identify the index.
-const TAG_BITS: u32 = 8;
+const INDEX_TAG_BITS: u32 = 8;
 
 #[derive(Clone, Copy)]
 struct Leaf {
-    last: Entry,
+    last: IdSlotEntry,
     page: u32,
     len: u16,
 }
@@ -53,9 +53,9 @@ struct Leaf {
 #[derive(Default)]
 struct LeafLevel {
     /// The leaves by their first entry.
-    leaves: BTreeMap<Entry, Leaf>,
+    leaves: BTreeMap<IdSlotEntry, Leaf>,
     /// The first entry of the leaf that was compacted last. Leaves take turns.
-    cursor: Entry,
+    cursor: IdSlotEntry,
 }
 
 /// The Bloom filter of one leaf.
@@ -78,12 +78,12 @@ pub(crate) struct IdIndex {
     frozen: Vec<u32>,
     /// A direct-mapped cache of filters.
     filters: Mutex<BTreeMap<u32, BloomFilter>>,
-    storage: Option<Arc<Storage>>,
+    storage: Option<Arc<CachedPageSource>>,
     tag: u32,
 }
 
-fn entry_at(bytes: &[u8], position: usize) -> Entry {
-    let entry = Reader::new(&bytes[position * ENTRY_BYTES..]).index_entry();
+fn entry_at(bytes: &[u8], position: usize) -> IdSlotEntry {
+    let entry = FieldReader::new(&bytes[position * ENTRY_BYTES..]).index_entry();
     entry.expect("a leaf's entries fit in its page")
 }
 
@@ -91,7 +91,7 @@ fn entry_at(bytes: &[u8], position: usize) -> Entry {
 fn filter_bits(id: u128) -> [(usize, u64); 4] {
     let (first, second) = (hash_of(id), hash_of(!id));
     [first, first >> 16, second, second >> 16]
-        .map(|hash| (usize::try_from(hash >> 6).unwrap_or(0) % FILTER_WORDS, 1_u64 << (hash & 63)))
+        .map(|hash| (usize::try_from(hash >> 6).unwrap_or(0) % BLOOM_FILTER_WORDS, 1_u64 << (hash & 63)))
 }
 
 impl IdIndex {
@@ -118,21 +118,24 @@ impl IdIndex {
         let filters = || self.filters.lock().unwrap_or_else(PoisonError::into_inner);
         let passes =
             |filter: &BloomFilter| filter_bits(id).iter().all(|(word, bit)| filter.words[*word] & bit != 0);
-        let passed =
-            filters().get(&(leaf.page % FILTERS_MAX)).filter(|found| found.page == leaf.page).map(passes);
+        let passed = filters()
+            .get(&(leaf.page % CACHED_BLOOM_FILTERS_MAX))
+            .filter(|found| found.page == leaf.page)
+            .map(passes);
         if passed == Some(false) {
             return;
         }
         let bytes = self.unstored.get(&leaf.page).cloned();
-        let bytes = bytes
-            .unwrap_or_else(|| self.storage().cached(Table::RetiredIds.number(), self.number(leaf.page)));
+        let bytes = bytes.unwrap_or_else(|| {
+            self.storage().read_cached(Table::RetiredIds.number(), self.shared_page_number(leaf.page))
+        });
         let len = usize::from(leaf.len);
         if passed.is_none() {
-            let mut words = vec![0; FILTER_WORDS];
+            let mut words = vec![0; BLOOM_FILTER_WORDS];
             for (word, bit) in (0..len).flat_map(|position| filter_bits(entry_at(&bytes, position).0)) {
                 words[word] |= bit;
             }
-            filters().insert(leaf.page % FILTERS_MAX, BloomFilter { page: leaf.page, words });
+            filters().insert(leaf.page % CACHED_BLOOM_FILTERS_MAX, BloomFilter { page: leaf.page, words });
         }
         let (mut low, mut high) = (0, len);
         while low < high {
@@ -143,20 +146,20 @@ impl IdIndex {
         slots.extend(entries.take_while(|entry| entry.0 == id).map(|entry| entry.1));
     }
 
-    fn storage(&self) -> &Storage {
+    fn storage(&self) -> &CachedPageSource {
         self.storage.as_ref().expect("an index with leaves has a checkpoint")
     }
 
     /// Returns the number that one of this index's pages has in the shared table.
-    fn number(&self, page: u32) -> u32 {
-        (page << TAG_BITS) | self.tag
+    fn shared_page_number(&self, page: u32) -> u32 {
+        (page << INDEX_TAG_BITS) | self.tag
     }
 
     /// Adds entries. Call [`IdIndex::compact_step`] until it returns `false` before adding more.
-    pub(crate) fn insert(&mut self, mut entries: Vec<Entry>) {
+    pub(crate) fn insert(&mut self, mut entries: Vec<IdSlotEntry>) {
         let Some(highest) = entries.iter().map(|entry| entry.0).max() else { return };
         self.highest = self.highest.max(highest);
-        let existing: Vec<Entry> = self.level(0).leaves.keys().copied().collect();
+        let existing: Vec<IdSlotEntry> = self.level(0).leaves.keys().copied().collect();
         for first in existing {
             entries.extend(self.take_leaf(0, first));
         }
@@ -182,15 +185,15 @@ impl IdIndex {
         let below = &self.level(depth + 1).leaves;
         let straddling = below.range(..first).next_back().filter(|(_, other)| other.last >= first);
         let overlapping = straddling.into_iter().chain(below.range(first..=leaf.last));
-        let mut overlapping: Vec<Entry> =
-            overlapping.map(|(start, _)| *start).take(OVERLAP_MAX + 1).collect();
+        let mut overlapping: Vec<IdSlotEntry> =
+            overlapping.map(|(start, _)| *start).take(COMPACTION_LEAVES_MAX + 1).collect();
         if overlapping.is_empty() {
             self.levels[depth].leaves.remove(&first);
             self.levels[depth + 1].leaves.insert(first, leaf);
             return true;
         }
         let mut entries = self.take_leaf(depth, first);
-        if overlapping.len() > OVERLAP_MAX
+        if overlapping.len() > COMPACTION_LEAVES_MAX
             && let Some(limit) = overlapping.pop()
         {
             let rest = entries.split_off(entries.partition_point(|entry| *entry < limit));
@@ -204,19 +207,19 @@ impl IdIndex {
     }
 
     /// Removes a leaf and returns its entries.
-    fn take_leaf(&mut self, depth: usize, first: Entry) -> Vec<Entry> {
+    fn take_leaf(&mut self, depth: usize, first: IdSlotEntry) -> Vec<IdSlotEntry> {
         let leaf = self.levels[depth].leaves.remove(&first).expect("the leaf is in its level");
         let bytes = if let Some(bytes) = self.unstored.remove(&leaf.page) {
             self.free.push(leaf.page);
             bytes
         } else {
-            Arc::new(self.storage().read(Table::RetiredIds.number(), self.number(leaf.page)))
+            Arc::new(self.storage().read(Table::RetiredIds.number(), self.shared_page_number(leaf.page)))
         };
         (0..usize::from(leaf.len)).map(|position| entry_at(&bytes, position)).collect()
     }
 
     /// Writes entries that overlap no leaf of a level as leaves of equal size.
-    fn write_leaves(&mut self, depth: usize, mut entries: Vec<Entry>) {
+    fn write_leaves(&mut self, depth: usize, mut entries: Vec<IdSlotEntry>) {
         // The input consists of a few sorted sequences, which a stable sort merges.
         #[allow(clippy::stable_sort_primitive, reason = "faster on concatenated sorted input")]
         entries.sort();
@@ -227,14 +230,17 @@ impl IdIndex {
                 self.pages += 1;
                 self.pages - 1
             });
-            assert!(page < 1 << (u32::BITS - TAG_BITS), "an index has fewer than 2^24 leaves");
-            let mut writer = Writer { bytes: Vec::with_capacity(PAGE_BYTES) };
+            assert!(page < 1 << (u32::BITS - INDEX_TAG_BITS), "an index has fewer than 2^24 leaves");
+            let mut writer = FieldWriter { bytes: Vec::with_capacity(PAGE_BYTES) };
             for entry in part {
                 writer.index_entry(*entry);
             }
             writer.bytes.resize(PAGE_BYTES, 0);
             self.unstored.insert(page, Arc::new(writer.bytes));
-            self.filters.get_mut().unwrap_or_else(PoisonError::into_inner).remove(&(page % FILTERS_MAX));
+            self.filters
+                .get_mut()
+                .unwrap_or_else(PoisonError::into_inner)
+                .remove(&(page % CACHED_BLOOM_FILTERS_MAX));
             let len = u16::try_from(part.len()).expect("a leaf has fewer than 2^16 entries");
             self.level(depth).leaves.insert(part[0], Leaf { last: part[part.len() - 1], page, len });
         }
@@ -259,12 +265,12 @@ impl IdIndex {
             && let Some(page) = self.frozen.pop()
         {
             let bytes = Vec::clone(&self.unstored[&page]);
-            pages.push(TablePage { table: Table::RetiredIds, page: self.number(page), bytes });
+            pages.push(TablePage { table: Table::RetiredIds, page: self.shared_page_number(page), bytes });
         }
     }
 
     /// Switches to the checkpoint of the last freeze, which has every leaf.
-    pub(super) fn attach(&mut self, storage: &Arc<Storage>, tag: u32) {
+    pub(super) fn switch_to_checkpoint(&mut self, storage: &Arc<CachedPageSource>, tag: u32) {
         (self.storage, self.tag) = (Some(Arc::clone(storage)), tag);
         self.unstored.clear();
         let leaves = self.levels.iter().flat_map(|level| level.leaves.values());
@@ -272,7 +278,7 @@ impl IdIndex {
         self.free = (0..self.pages).rev().filter(|page| !used.contains(page)).collect();
     }
 
-    pub(super) fn encode(&self, writer: &mut Writer) {
+    pub(super) fn encode(&self, writer: &mut FieldWriter) {
         writer.u32(self.pages);
         writer.list(&self.levels, |writer, level| {
             writer.index_entry(level.cursor);
@@ -285,9 +291,9 @@ impl IdIndex {
         });
     }
 
-    pub(super) fn decode(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(super) fn decode(reader: &mut FieldReader<'_>) -> Option<Self> {
         let mut index = Self { pages: reader.u32()?, ..Self::default() };
-        if index.pages > 1 << (u32::BITS - TAG_BITS) {
+        if index.pages > 1 << (u32::BITS - INDEX_TAG_BITS) {
             return None;
         }
         for _ in 0..reader.u16()? {
@@ -307,15 +313,15 @@ impl IdIndex {
     }
 }
 
-impl Writer {
-    fn index_entry(&mut self, (id, slot): Entry) {
+impl FieldWriter {
+    fn index_entry(&mut self, (id, slot): IdSlotEntry) {
         self.u128(id);
         self.u64(slot);
     }
 }
 
-impl Reader<'_> {
-    fn index_entry(&mut self) -> Option<Entry> {
+impl FieldReader<'_> {
+    fn index_entry(&mut self) -> Option<IdSlotEntry> {
         Some((self.u128()?, self.u64()?))
     }
 }

@@ -29,7 +29,7 @@ impl ResidencyBitmap {
 
     /// Returns the number of resident records before `index`.
     #[inline]
-    fn rank(&self, index: usize) -> usize {
+    fn resident_count_before(&self, index: usize) -> usize {
         let before: usize = self.0[..index / WORD_BITS].iter().map(|word| count_set_bits(*word)).sum();
         before + count_set_bits(self.0[index / WORD_BITS] & ((1 << (index % WORD_BITS)) - 1))
     }
@@ -56,17 +56,17 @@ impl<T: Copy> SparsePage<T> {
 
     #[inline]
     pub(super) fn get(&self, index: usize) -> Option<&T> {
-        self.residency.contains(index).then(|| &self.records[self.residency.rank(index)])
+        self.residency.contains(index).then(|| &self.records[self.residency.resident_count_before(index)])
     }
 
     #[inline]
     pub(super) fn get_mut(&mut self, index: usize) -> Option<&mut T> {
-        self.residency.contains(index).then(|| &mut self.records[self.residency.rank(index)])
+        self.residency.contains(index).then(|| &mut self.records[self.residency.resident_count_before(index)])
     }
 
     /// Adds a record that is not resident.
     pub(super) fn insert(&mut self, index: usize, record: T) {
-        self.records.insert(self.residency.rank(index), record);
+        self.records.insert(self.residency.resident_count_before(index), record);
         self.residency.insert(index);
     }
 

@@ -27,26 +27,26 @@ pub trait PageSource: Send + Sync + RefUnwindSafe {
 pub(crate) type SharedPage = Arc<Vec<u8>>;
 
 #[derive(Default)]
-struct Cache {
+struct PageCache {
     pages: BTreeMap<(u16, u32), SharedPage>,
     /// The keys of `pages`, oldest first.
     order: VecDeque<(u16, u32)>,
 }
 
 /// A [`PageSource`] with its cache.
-pub(crate) struct Storage {
+pub(crate) struct CachedPageSource {
     pub(crate) source: Arc<dyn PageSource>,
-    cache: Mutex<Cache>,
+    cache: Mutex<PageCache>,
     failure: OnceLock<String>,
 }
 
-impl Storage {
+impl CachedPageSource {
     pub(crate) fn new(source: Arc<dyn PageSource>) -> Self {
         Self { source, cache: Mutex::default(), failure: OnceLock::new() }
     }
 
     /// Returns the first read error.
-    pub(crate) fn failure(&self) -> Option<&str> {
+    pub(crate) fn first_read_error(&self) -> Option<&str> {
         self.failure.get().map(String::as_str)
     }
 
@@ -63,7 +63,7 @@ impl Storage {
     }
 
     /// Reads a page through the cache.
-    pub(crate) fn cached(&self, table: u16, page: u32) -> SharedPage {
+    pub(crate) fn read_cached(&self, table: u16, page: u32) -> SharedPage {
         let lock = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let found = lock().pages.get(&(table, page)).cloned();
         found.unwrap_or_else(|| {

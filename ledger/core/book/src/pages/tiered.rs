@@ -12,9 +12,9 @@
 
 use super::id_index::IdIndex;
 use super::sparse::{ResidencyBitmap, SparsePage};
-use super::storage::Storage;
-use super::{PageState, PagedTable, Record, StoredPage, page_bytes};
-use crate::codec::{Reader, Writer};
+use super::storage::CachedPageSource;
+use super::{PageCheckpointState, PagedTable, Record, StoredPage, page_bytes};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::tables::{Table, TablePage};
 use sha2::{Digest, Sha256};
 use std::borrow::Cow;
@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 /// Which records of a page were in memory when a checkpoint was taken.
 #[derive(Clone, PartialEq, Eq, Debug)]
-enum Layout {
+enum PageResidency {
     Resident,
     Absent,
     Sparse(ResidencyBitmap),
@@ -36,17 +36,17 @@ pub(crate) struct TieredTable<T, const PER_PAGE: usize> {
     /// The stored indexes cover the slots below this one.
     pub(crate) indexed: usize,
     /// The layout of each page, while the table is being restored.
-    layouts: Vec<Layout>,
+    layouts: Vec<PageResidency>,
 }
 
 /// The operations of a [`TieredTable`] that do not depend on its record type.
-pub(crate) trait Tiered {
+pub(crate) trait AnyTieredTable {
     /// Switches to the durable checkpoint of the last freeze.
-    fn attach(&mut self, storage: &Arc<Storage>, table: Table);
+    fn attach(&mut self, storage: &Arc<CachedPageSource>, table: Table);
     /// Writes which records are in memory, and the bounds of the stored indexes.
-    fn encode_layout(&self, writer: &mut Writer);
+    fn encode_layout(&self, writer: &mut FieldWriter);
     /// Prepares an empty table for a restore. Returns for each page whether it must be skipped.
-    fn decode_layout(&mut self, reader: &mut Reader<'_>) -> Option<Vec<bool>>;
+    fn decode_layout(&mut self, reader: &mut FieldReader<'_>) -> Option<Vec<bool>>;
     /// Returns the number of slots that the stored indexes cover.
     fn indexed(&self) -> usize;
     /// Returns the stored indexes.
@@ -61,7 +61,7 @@ fn page_number(page: usize) -> u32 {
 }
 
 impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
-    fn storage(&self) -> (&Storage, u16) {
+    fn storage(&self) -> (&CachedPageSource, u16) {
         let (storage, table) = self.storage.as_ref().expect("a table with evicted records has a checkpoint");
         (storage, *table)
     }
@@ -75,7 +75,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[cold]
     pub(super) fn read_evicted(&self, page: usize, index_in_page: usize) -> T {
         let (storage, table) = self.storage();
-        Self::record_in(&storage.cached(table, page_number(page)), index_in_page)
+        Self::record_in(&storage.read_cached(table, page_number(page)), index_in_page)
     }
 
     /// Reads all records of a page from the checkpoint, without filling the cache.
@@ -207,7 +207,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Returns the resident records of a page that `is_cold` selects, if they are at least a quarter of all
     /// resident ones. Fewer are not worth reading the page for.
-    pub(crate) fn select(&self, page: usize, is_cold: &dyn Fn(usize, &T) -> bool) -> Vec<usize> {
+    pub(crate) fn select_cold_slots(&self, page: usize, is_cold: &dyn Fn(usize, &T) -> bool) -> Vec<usize> {
         let (mut resident, mut cold) = (0, Vec::new());
         for (slot, record) in self.resident_in(page) {
             resident += 1;
@@ -254,7 +254,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Passes the table's content to a callback. Each full page from `hashed_from` on is represented by its hash,
     /// which the checkpoint knows for a page that is evicted entirely.
-    pub(crate) fn feed(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
+    pub(crate) fn visit_content_bytes(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
         for (page, stored) in self.table.pages.iter().enumerate() {
             let count = PER_PAGE.min(self.len() - page * PER_PAGE);
             if page < hashed_from || count < PER_PAGE {
@@ -302,18 +302,18 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
 
     /// Returns the number of records that a restore will leave on disk.
     pub(crate) fn unrestored_count(&self) -> usize {
-        let evicted = |layout: &Layout| match layout {
-            Layout::Resident => 0,
-            Layout::Sparse(residency) => PER_PAGE.saturating_sub(residency.count()),
-            Layout::Absent => PER_PAGE,
+        let evicted = |layout: &PageResidency| match layout {
+            PageResidency::Resident => 0,
+            PageResidency::Sparse(residency) => PER_PAGE.saturating_sub(residency.count()),
+            PageResidency::Absent => PER_PAGE,
         };
         self.layouts.iter().map(evicted).sum()
     }
 
     fn restore_absent_pages(&mut self) {
-        while self.layouts.get(self.table.pages.len()) == Some(&Layout::Absent) {
+        while self.layouts.get(self.table.pages.len()) == Some(&PageResidency::Absent) {
             self.table.pages.push(StoredPage::Absent);
-            self.table.states.push(PageState::Clean);
+            self.table.states.push(PageCheckpointState::Clean);
             self.table.last_saved.push(0);
         }
     }
@@ -323,7 +323,7 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.restore_absent_pages();
         let page = self.table.pages.len();
         self.table.restore_page(bytes);
-        if let Some(Layout::Sparse(residency)) = self.layouts.get(page) {
+        if let Some(PageResidency::Sparse(residency)) = self.layouts.get(page) {
             let sparse = SparsePage::new(residency.clone(), &self.table.page_records(page));
             self.table.pages[page] = StoredPage::Sparse(Box::new(sparse));
         }
@@ -340,22 +340,22 @@ impl<T: Record, const PER_PAGE: usize> TieredTable<T, PER_PAGE> {
         self.restore_absent_pages();
         let layouts = core::mem::take(&mut self.layouts);
         let evicts_only_full_pages =
-            layouts.iter().skip(len / PER_PAGE).all(|layout| *layout == Layout::Resident);
+            layouts.iter().skip(len / PER_PAGE).all(|layout| *layout == PageResidency::Resident);
         self.table.restore_len(len) && evicts_only_full_pages && self.indexed <= len
     }
 }
 
-impl<T: Record, const PER_PAGE: usize> Tiered for TieredTable<T, PER_PAGE> {
-    fn attach(&mut self, storage: &Arc<Storage>, table: Table) {
+impl<T: Record, const PER_PAGE: usize> AnyTieredTable for TieredTable<T, PER_PAGE> {
+    fn attach(&mut self, storage: &Arc<CachedPageSource>, table: Table) {
         self.table.storage = Some((Arc::clone(storage), table.number()));
         for (index, which) in self.ids.iter_mut().zip([0, 1]) {
-            index.attach(storage, u32::from(table.number()) * 2 + which);
+            index.switch_to_checkpoint(storage, u32::from(table.number()) * 2 + which);
         }
     }
 
     /// Pages are listed in runs: a kind (0 for the end, 1 resident, 2 absent, 3 sparse) and a length. A run of
     /// sparse pages is followed by their bitmaps.
-    fn encode_layout(&self, writer: &mut Writer) {
+    fn encode_layout(&self, writer: &mut FieldWriter) {
         writer.u64(u64::try_from(self.indexed).unwrap_or(u64::MAX));
         for index in &self.ids {
             index.encode(writer);
@@ -377,24 +377,24 @@ impl<T: Record, const PER_PAGE: usize> Tiered for TieredTable<T, PER_PAGE> {
         writer.u8(0);
     }
 
-    fn decode_layout(&mut self, reader: &mut Reader<'_>) -> Option<Vec<bool>> {
+    fn decode_layout(&mut self, reader: &mut FieldReader<'_>) -> Option<Vec<bool>> {
         self.indexed = usize::try_from(reader.u64()?).ok()?;
         self.ids = [IdIndex::decode(reader)?, IdIndex::decode(reader)?];
         loop {
             let kind = reader.u8()?;
             if kind == 0 {
-                return Some(self.layouts.iter().map(|layout| *layout == Layout::Absent).collect());
+                return Some(self.layouts.iter().map(|layout| *layout == PageResidency::Absent).collect());
             }
             for _ in 0..reader.u16()? {
                 self.layouts.push(match kind {
-                    1 => Layout::Resident,
-                    2 => Layout::Absent,
+                    1 => PageResidency::Resident,
+                    2 => PageResidency::Absent,
                     3 => {
                         let mut residency = ResidencyBitmap::empty(PER_PAGE);
                         for word in &mut residency.0 {
                             *word = reader.u64()?;
                         }
-                        Layout::Sparse(residency)
+                        PageResidency::Sparse(residency)
                     }
                     _ => return None,
                 });

@@ -2,8 +2,8 @@
 
 #![allow(clippy::arithmetic_side_effects, reason = "tests only use small numbers")]
 
-use super::{PageSource, Storage, Tiered, TieredTable, per_page};
-use crate::codec::{Reader, Writer};
+use super::{AnyTieredTable, CachedPageSource, PageSource, TieredTable, per_page};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::slots::hash_of;
 use crate::tables::Table;
 use sha2::{Digest, Sha256};
@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A record of which eight fit in a page.
-type Large = [[u64; 32]; 32];
-type LargeTable = TieredTable<Large, { per_page::<Large>() }>;
+type LargeRecord = [[u64; 32]; 32];
+type LargeTable = TieredTable<LargeRecord, { per_page::<LargeRecord>() }>;
 const TABLE: Table = Table::LoanRecords;
 
 #[derive(Clone, Default)]
@@ -29,13 +29,17 @@ impl PageSource for StoredPages {
 }
 
 impl StoredPages {
-    fn storage(&self) -> Arc<Storage> {
-        Arc::new(Storage::new(Arc::new(self.clone())))
+    fn storage(&self) -> Arc<CachedPageSource> {
+        Arc::new(CachedPageSource::new(Arc::new(self.clone())))
     }
 
     /// Takes a checkpoint, calls `meanwhile` while it is being written, and returns the table's layout.
-    fn take(&mut self, table: &mut LargeTable, meanwhile: impl FnOnce(&mut LargeTable)) -> Vec<u8> {
-        let (mut layout, mut pages) = (Writer::default(), Vec::new());
+    fn take_checkpoint(
+        &mut self,
+        table: &mut LargeTable,
+        meanwhile: impl FnOnce(&mut LargeTable),
+    ) -> Vec<u8> {
+        let (mut layout, mut pages) = (FieldWriter::default(), Vec::new());
         table.encode_layout(&mut layout);
         table.freeze();
         meanwhile(table);
@@ -49,7 +53,7 @@ impl StoredPages {
 
     fn restore(&self, layout: &[u8], len: usize) -> LargeTable {
         let mut table = LargeTable::new();
-        let skipped = table.decode_layout(&mut Reader::new(layout)).unwrap();
+        let skipped = table.decode_layout(&mut FieldReader::new(layout)).unwrap();
         table.attach(&self.storage(), TABLE);
         for (page, _) in (0..).zip(skipped).filter(|(_, is_skipped)| !is_skipped) {
             table.restore_page(&self.0[&(TABLE.number(), page)]);
@@ -69,7 +73,7 @@ fn values(table: &LargeTable) -> Vec<u64> {
 
 fn digest_input(table: &LargeTable) -> Vec<u8> {
     let mut bytes = Vec::new();
-    table.feed(2, &mut |part| bytes.extend_from_slice(part));
+    table.visit_content_bytes(2, &mut |part| bytes.extend_from_slice(part));
     bytes
 }
 
@@ -85,7 +89,7 @@ fn eviction_changes_no_record_checkpoint_or_digest() {
         }
         let (at_freeze, slot) = (values(&plain), random(round, 1) % plain.len());
         plain.get_mut(slot)[31][31] += 1_000;
-        let layout = checkpoint.take(&mut table, |table| table.get_mut(slot)[31][31] += 1_000);
+        let layout = checkpoint.take_checkpoint(&mut table, |table| table.get_mut(slot)[31][31] += 1_000);
         let mut restored = checkpoint.restore(&layout, at_freeze.len());
         assert_eq!(values(&restored), at_freeze, "round {round}");
         if round % 4 == 3 {
@@ -109,7 +113,7 @@ fn eviction_changes_no_record_checkpoint_or_digest() {
 fn stored_index_finds_every_slot_of_every_id() {
     let (mut table, mut checkpoint) = (LargeTable::new(), StoredPages::default());
     let mut model: BTreeMap<u128, Vec<u64>> = BTreeMap::new();
-    let mut layout = checkpoint.take(&mut table, |_| {});
+    let mut layout = checkpoint.take_checkpoint(&mut table, |_| {});
     let mut slot = 0_u64;
     for round in 0..30 {
         let mut batch = Vec::new();
@@ -125,7 +129,7 @@ fn stored_index_finds_every_slot_of_every_id() {
         while table.ids[1].compact_step() {}
         if round % 10 == 9 {
             let (older_layout, older) = (layout, checkpoint.clone());
-            layout = checkpoint.take(&mut table, |_| {});
+            layout = checkpoint.take_checkpoint(&mut table, |_| {});
             // The pages of the older checkpoint's leaves are intact in the newer one.
             let (old, mixed) = (older.restore(&older_layout, 0), checkpoint.restore(&older_layout, 0));
             assert!(model.keys().step_by(29).all(|id| old.ids[1].find(*id) == mixed.ids[1].find(*id)));

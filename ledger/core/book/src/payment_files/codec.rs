@@ -5,24 +5,24 @@ use super::{
     Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, BatchState, BatchStatus,
     Batches, Decision, Instruction, Next, StandingInstructions, TEXT_BYTES_MAX,
 };
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::outcome::Outcome;
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode, Timestamp};
 
-const REGISTER: u8 = 1;
-const APPROVE: u8 = 2;
-const CANCEL: u8 = 3;
-const REPORT: u8 = 4;
-const DECIDE: u8 = 5;
-const SET_INSTRUCTION: u8 = 6;
-const WITHDRAW_INSTRUCTION: u8 = 7;
-const BEGIN_DAY: u8 = 8;
+const TAG_REGISTER_FILE: u8 = 1;
+const TAG_APPROVE_FILE: u8 = 2;
+const TAG_CANCEL_FILE: u8 = 3;
+const TAG_REPORT_PROGRESS: u8 = 4;
+const TAG_DECIDE_POST_OR_VOID: u8 = 5;
+const TAG_SET_INSTRUCTION: u8 = 6;
+const TAG_WITHDRAW_INSTRUCTION: u8 = 7;
+const TAG_BEGIN_DAY: u8 = 8;
 
-const CONTINUE: u8 = 0;
-const WAITS_FOR: u8 = 1;
-const DONE: u8 = 2;
+const TAG_NEXT_CONTINUE: u8 = 0;
+const TAG_NEXT_WAIT_FOR_DAY: u8 = 1;
+const TAG_NEXT_DONE: u8 = 2;
 
-impl Writer {
+impl FieldWriter {
     /// Truncates an extremely long string. The truncated string is still rejected as too long.
     fn text(&mut self, text: &str) {
         let text = &text[..text.floor_char_boundary(usize::from(u16::MAX))];
@@ -83,7 +83,7 @@ impl Writer {
         self.text(&instruction.cancelled_by);
     }
 
-    fn standing(&mut self, standing: &StandingInstructions) {
+    fn standing_instructions(&mut self, standing: &StandingInstructions) {
         self.i32(standing.started_through.get());
         self.u32(u32::try_from(standing.by_name.len()).unwrap_or(u32::MAX));
         for instruction in standing.by_name.values() {
@@ -92,7 +92,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     fn text(&mut self) -> Option<String> {
         let count = usize::from(self.u16()?);
         // The log may contain a string over the limit, which is then rejected, but its length is still
@@ -186,45 +186,49 @@ impl Reader<'_> {
 impl BatchOrder {
     /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         match self {
             Self::Enter(file) => {
-                writer.u8(REGISTER);
+                writer.u8(TAG_REGISTER_FILE);
                 writer.file(file);
             }
             Self::Release { key, by } | Self::Cancel { key, by } => {
-                writer.u8(if matches!(self, Self::Release { .. }) { APPROVE } else { CANCEL });
+                writer.u8(if matches!(self, Self::Release { .. }) {
+                    TAG_APPROVE_FILE
+                } else {
+                    TAG_CANCEL_FILE
+                });
                 writer.u128(*key);
                 writer.text(by);
             }
             Self::Report { key, progress, next } => {
-                writer.u8(REPORT);
+                writer.u8(TAG_REPORT_PROGRESS);
                 writer.u128(*key);
                 writer.progress(progress);
                 let (number, day) = match next {
-                    Next::GoesOn => (CONTINUE, BusinessDate::ZERO),
-                    Next::WaitsFor(day) => (WAITS_FOR, *day),
-                    Next::Done => (DONE, BusinessDate::ZERO),
+                    Next::GoesOn => (TAG_NEXT_CONTINUE, BusinessDate::ZERO),
+                    Next::WaitsFor(day) => (TAG_NEXT_WAIT_FOR_DAY, *day),
+                    Next::Done => (TAG_NEXT_DONE, BusinessDate::ZERO),
                 };
                 writer.u8(number);
                 writer.i32(day.get());
             }
             Self::Decide { key, decision } => {
-                writer.u8(DECIDE);
+                writer.u8(TAG_DECIDE_POST_OR_VOID);
                 writer.u128(*key);
                 writer.u8(u8::from(*decision == Decision::Post));
             }
             Self::Instruct(instruction) => {
-                writer.u8(SET_INSTRUCTION);
+                writer.u8(TAG_SET_INSTRUCTION);
                 writer.instruction(instruction);
             }
             Self::Withdraw { name, by } => {
-                writer.u8(WITHDRAW_INSTRUCTION);
+                writer.u8(TAG_WITHDRAW_INSTRUCTION);
                 writer.text(name);
                 writer.text(by);
             }
             Self::Begin { day } => {
-                writer.u8(BEGIN_DAY);
+                writer.u8(TAG_BEGIN_DAY);
                 writer.i32(day.get());
             }
         }
@@ -236,35 +240,35 @@ impl BatchOrder {
     /// # Errors
     /// Returns an error message if the bytes are not a command that this release supports.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        let mut reader = Reader::new(bytes);
+        let mut reader = FieldReader::new(bytes);
         let command = Self::read(&mut reader);
         let command = command.filter(|_| reader.is_at_end());
         command.ok_or_else(|| format!("{} bytes are not a registry command of this release", bytes.len()))
     }
 
-    fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         match reader.u8()? {
-            REGISTER => Some(Self::Enter(Box::new(reader.file()?))),
-            APPROVE => Some(Self::Release { key: reader.u128()?, by: reader.text()? }),
-            CANCEL => Some(Self::Cancel { key: reader.u128()?, by: reader.text()? }),
-            REPORT => {
+            TAG_REGISTER_FILE => Some(Self::Enter(Box::new(reader.file()?))),
+            TAG_APPROVE_FILE => Some(Self::Release { key: reader.u128()?, by: reader.text()? }),
+            TAG_CANCEL_FILE => Some(Self::Cancel { key: reader.u128()?, by: reader.text()? }),
+            TAG_REPORT_PROGRESS => {
                 let (key, progress) = (reader.u128()?, reader.progress()?);
                 let next = match (reader.u8()?, BusinessDate::new(reader.i32()?)) {
-                    (CONTINUE, _) => Next::GoesOn,
-                    (WAITS_FOR, day) => Next::WaitsFor(day),
-                    (DONE, _) => Next::Done,
+                    (TAG_NEXT_CONTINUE, _) => Next::GoesOn,
+                    (TAG_NEXT_WAIT_FOR_DAY, day) => Next::WaitsFor(day),
+                    (TAG_NEXT_DONE, _) => Next::Done,
                     _ => return None,
                 };
                 Some(Self::Report { key, progress, next })
             }
-            DECIDE => {
+            TAG_DECIDE_POST_OR_VOID => {
                 let key = reader.u128()?;
                 let decision = if reader.flag()? { Decision::Post } else { Decision::Void };
                 Some(Self::Decide { key, decision })
             }
-            SET_INSTRUCTION => Some(Self::Instruct(Box::new(reader.instruction()?))),
-            WITHDRAW_INSTRUCTION => Some(Self::Withdraw { name: reader.text()?, by: reader.text()? }),
-            BEGIN_DAY => Some(Self::Begin { day: BusinessDate::new(reader.i32()?) }),
+            TAG_SET_INSTRUCTION => Some(Self::Instruct(Box::new(reader.instruction()?))),
+            TAG_WITHDRAW_INSTRUCTION => Some(Self::Withdraw { name: reader.text()?, by: reader.text()? }),
+            TAG_BEGIN_DAY => Some(Self::Begin { day: BusinessDate::new(reader.i32()?) }),
             _ => None,
         }
     }
@@ -273,7 +277,7 @@ impl BatchOrder {
 impl BatchReply {
     /// Encodes the reply for transmission between nodes.
     pub fn encode(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         writer.u64(self.outcome.timestamp.get());
         writer.u16(self.outcome.status.number());
         if let Some(entry) = &self.entry {
@@ -284,7 +288,7 @@ impl BatchReply {
 
     /// Decodes a reply. Returns `None` if this release does not support it.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut reader = Reader::new(bytes);
+        let mut reader = FieldReader::new(bytes);
         let timestamp = Timestamp::new(reader.u64()?);
         let status = BatchStatus::from_number(reader.u16()?)?;
         let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.entry()?)) };
@@ -295,7 +299,7 @@ impl BatchReply {
 impl Batches {
     /// Encodes the registry as a count followed by the entries. An empty registry encodes to no bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         if *self == Self::default() {
             return writer.bytes;
         }
@@ -308,7 +312,7 @@ impl Batches {
             writer.entry(entry);
         }
         if self.standing != StandingInstructions::default() {
-            writer.standing(&self.standing);
+            writer.standing_instructions(&self.standing);
         }
         writer.bytes
     }
@@ -317,7 +321,7 @@ impl Batches {
     /// of how often it was interrupted.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
-            let mut writer = Writer::default();
+            let mut writer = FieldWriter::default();
             writer.file(&entry.file);
             writer.u16(entry.state.number());
             writer.text(&entry.released_by);
@@ -326,8 +330,8 @@ impl Batches {
             sink(&writer.bytes);
         }
         if self.standing != StandingInstructions::default() {
-            let mut writer = Writer::default();
-            writer.standing(&self.standing);
+            let mut writer = FieldWriter::default();
+            writer.standing_instructions(&self.standing);
             sink(&writer.bytes);
         }
     }
@@ -340,12 +344,12 @@ impl Batches {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
-        let mut reader = Reader::new(bytes);
+        let mut reader = FieldReader::new(bytes);
         let batches = Self::read(&mut reader).filter(|_| reader.has_only_zeros());
         batches.ok_or_else(|| "the payment file registry in the checkpoint is malformed".into())
     }
 
-    fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let mut batches = Self::default();
         for _ in 0..reader.u32()? {
             let entry = reader.entry()?;

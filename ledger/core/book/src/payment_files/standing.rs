@@ -221,7 +221,7 @@ mod tests {
         BusinessDate::new(Day::parse(text).unwrap().number())
     }
 
-    fn rent() -> Instruction {
+    fn rent_instruction() -> Instruction {
         Instruction {
             name: "RENT".into(),
             debit_account_id: AccountId::new(1),
@@ -244,13 +244,13 @@ mod tests {
             let days = std::iter::successors(instruction.next_after(BusinessDate::ZERO), next).take(4);
             days.map(|day| Day::from_number(day.get()).unwrap().to_string()).collect()
         };
-        assert_eq!(days(&rent()), ["2026-01-31", "2026-02-28", "2026-03-31", "2026-04-30"]);
+        assert_eq!(days(&rent_instruction()), ["2026-01-31", "2026-02-28", "2026-03-31", "2026-04-30"]);
         let fortnight = Period { unit: PeriodUnit::Week, every: 2 };
-        let short = Instruction { every: fortnight, last_on: Some(day("2026-02-28")), ..rent() };
+        let short = Instruction { every: fortnight, last_on: Some(day("2026-02-28")), ..rent_instruction() };
         assert_eq!(days(&short), ["2026-01-31", "2026-02-14", "2026-02-28"]);
         assert!(short.falls_on(day("2026-02-14")) && !short.falls_on(day("2026-02-15")));
         // Far in the future, the due date is still found exactly.
-        let late = rent().next_after(day("2120-05-30")).unwrap();
+        let late = rent_instruction().next_after(day("2120-05-30")).unwrap();
         assert_eq!(late, day("2120-05-31"));
     }
 
@@ -261,20 +261,26 @@ mod tests {
         let create = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));
         let withdraw = |by: &str| BatchOrder::Withdraw { name: "RENT".into(), by: by.into() };
         assert_eq!(
-            apply(create(Instruction { name: String::new(), ..rent() })),
+            apply(create(Instruction { name: String::new(), ..rent_instruction() })),
             BatchStatus::KeyMustNotBeZero
         );
-        assert_eq!(apply(create(Instruction { amount: None, ..rent() })), BatchStatus::InstructionIncomplete);
-        assert_eq!(apply(create(Instruction { loan_id: 7, ..rent() })), BatchStatus::InstructionIncomplete);
+        assert_eq!(
+            apply(create(Instruction { amount: None, ..rent_instruction() })),
+            BatchStatus::InstructionIncomplete
+        );
+        assert_eq!(
+            apply(create(Instruction { loan_id: 7, ..rent_instruction() })),
+            BatchStatus::InstructionIncomplete
+        );
         assert_eq!(apply(withdraw("bo")), BatchStatus::NotFound);
-        assert_eq!(apply(create(rent())), BatchStatus::Created);
-        assert_eq!(apply(create(rent())), BatchStatus::Exists);
-        let more = Instruction { amount: Some(Amount::new(501)), ..rent() };
+        assert_eq!(apply(create(rent_instruction())), BatchStatus::Created);
+        assert_eq!(apply(create(rent_instruction())), BatchStatus::Exists);
+        let more = Instruction { amount: Some(Amount::new(501)), ..rent_instruction() };
         assert_eq!(apply(create(more)), BatchStatus::ExistsWithDifferentContent);
         let begin = |on: &str| BatchOrder::Begin { day: day(on) };
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Created);
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Exists);
-        let late = Instruction { name: "LATE".into(), first_on: day("2026-02-28"), ..rent() };
+        let late = Instruction { name: "LATE".into(), first_on: day("2026-02-28"), ..rent_instruction() };
         assert_eq!(apply(create(late)), BatchStatus::DayHasBegun);
         assert_eq!(apply(withdraw("")), BatchStatus::ReleaserMustBeNamed);
         assert_eq!(apply(withdraw("bo")), BatchStatus::Created);

@@ -14,7 +14,7 @@ fn file(needs_approval: bool) -> BatchFile {
     }
 }
 
-fn status(batches: &mut Batches, command: &BatchOrder) -> BatchStatus {
+fn apply_and_get_status(batches: &mut Batches, command: &BatchOrder) -> BatchStatus {
     batches.take(command, Timestamp::new(9)).outcome.status
 }
 
@@ -26,30 +26,30 @@ fn by(name: &str) -> String {
 fn one_key_has_one_content() {
     let mut batches = Batches::default();
     let register = BatchOrder::Enter(Box::new(file(false)));
-    assert_eq!(status(&mut batches, &register), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &register), BatchStatus::Exists);
+    assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Exists);
     let other = BatchOrder::Enter(Box::new(BatchFile { content: [1; 32], ..file(false) }));
-    assert_eq!(status(&mut batches, &other), BatchStatus::ExistsWithDifferentContent);
+    assert_eq!(apply_and_get_status(&mut batches, &other), BatchStatus::ExistsWithDifferentContent);
 }
 
 #[test]
 fn same_content_requires_same_totals() {
     let mut batches = Batches::default();
     let register = |file| BatchOrder::Enter(Box::new(file));
-    assert_eq!(status(&mut batches, &register(file(false))), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &register(file(false))), BatchStatus::Created);
     for other in [
         BatchFile { sum: Amount::new(1), ..file(false) },
         BatchFile { items: 2, ..file(false) },
         BatchFile { ledger: LedgerCode::new(156), ..file(false) },
     ] {
         let command = register(other);
-        assert_eq!(status(&mut batches, &command), BatchStatus::ExistsWithDifferentContent);
+        assert_eq!(apply_and_get_status(&mut batches, &command), BatchStatus::ExistsWithDifferentContent);
         let legacy_reply = batches.apply_with_behaviour(Behaviour::FOURTH, &command, Timestamp::new(9));
         assert_eq!(legacy_reply.outcome.status, BatchStatus::Exists);
     }
     // A different submitter or date does not make it a different file.
     let resubmitted = BatchFile { submitted_by: by("bo"), first_on: BusinessDate::new(9), ..file(true) };
-    assert_eq!(status(&mut batches, &register(resubmitted)), BatchStatus::Exists);
+    assert_eq!(apply_and_get_status(&mut batches, &register(resubmitted)), BatchStatus::Exists);
     assert_eq!(batches.get(7).map(|entry| &entry.file), Some(&file(false)));
 }
 
@@ -59,55 +59,74 @@ fn overlong_text_is_rejected() {
     let with_id_length = |length: usize| {
         BatchOrder::Enter(Box::new(BatchFile { message_id: "x".repeat(length), ..file(false) }))
     };
-    assert_eq!(status(&mut batches, &with_id_length(TEXT_BYTES_MAX + 1)), BatchStatus::TextTooLong);
-    assert_eq!(status(&mut batches, &with_id_length(TEXT_BYTES_MAX)), BatchStatus::Created);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &with_id_length(TEXT_BYTES_MAX + 1)),
+        BatchStatus::TextTooLong
+    );
+    assert_eq!(apply_and_get_status(&mut batches, &with_id_length(TEXT_BYTES_MAX)), BatchStatus::Created);
     let cancel = BatchOrder::Cancel { key: 7, by: "x".repeat(TEXT_BYTES_MAX + 1) };
-    assert_eq!(status(&mut batches, &cancel), BatchStatus::TextTooLong);
+    assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::TextTooLong);
 }
 
 #[test]
 fn approval_requires_a_second_user() {
     let mut batches = Batches::default();
-    assert_eq!(status(&mut batches, &BatchOrder::Enter(Box::new(file(true)))), BatchStatus::Created);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(true)))),
+        BatchStatus::Created
+    );
     let progress = BatchProgress::default();
     let report = BatchOrder::Report { key: 7, progress, next: Next::Done };
-    assert_eq!(status(&mut batches, &report), BatchStatus::AwaitsRelease);
+    assert_eq!(apply_and_get_status(&mut batches, &report), BatchStatus::AwaitsRelease);
     let approve = |name| BatchOrder::Release { key: 7, by: by(name) };
-    assert_eq!(status(&mut batches, &approve("")), BatchStatus::ReleaserMustBeNamed);
-    assert_eq!(status(&mut batches, &approve("anna")), BatchStatus::ReleaserMustNotBeSubmitter);
-    assert_eq!(status(&mut batches, &approve("bo")), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &approve("bo")), BatchStatus::Exists);
-    assert_eq!(status(&mut batches, &approve("cy")), BatchStatus::DoesNotAwaitRelease);
-    assert_eq!(status(&mut batches, &report), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &report), BatchStatus::AlreadyEnded);
+    assert_eq!(apply_and_get_status(&mut batches, &approve("")), BatchStatus::ReleaserMustBeNamed);
+    assert_eq!(apply_and_get_status(&mut batches, &approve("anna")), BatchStatus::ReleaserMustNotBeSubmitter);
+    assert_eq!(apply_and_get_status(&mut batches, &approve("bo")), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &approve("bo")), BatchStatus::Exists);
+    assert_eq!(apply_and_get_status(&mut batches, &approve("cy")), BatchStatus::DoesNotAwaitRelease);
+    assert_eq!(apply_and_get_status(&mut batches, &report), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &report), BatchStatus::AlreadyEnded);
 }
 
 #[test]
 fn cancellation_is_final() {
     let mut batches = Batches::default();
     let cancel = BatchOrder::Cancel { key: 7, by: by("anna") };
-    assert_eq!(status(&mut batches, &cancel), BatchStatus::NotFound);
-    assert_eq!(status(&mut batches, &BatchOrder::Enter(Box::new(file(false)))), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::NotFound);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(false)))),
+        BatchStatus::Created
+    );
     let excessive = BatchProgress { taken: 4, ..BatchProgress::default() };
     let report = |progress| BatchOrder::Report { key: 7, progress, next: Next::GoesOn };
-    assert_eq!(status(&mut batches, &report(excessive)), BatchStatus::MoreThanItsItems);
-    assert_eq!(status(&mut batches, &cancel), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &report(BatchProgress::default())), BatchStatus::AlreadyEnded);
+    assert_eq!(apply_and_get_status(&mut batches, &report(excessive)), BatchStatus::MoreThanItsItems);
+    assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::Created);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &report(BatchProgress::default())),
+        BatchStatus::AlreadyEnded
+    );
     assert_eq!(batches.get(7).unwrap().state, BatchState::Cancelled);
 }
 
 #[test]
 fn final_report_records_where_cancelled_file_stopped() {
     let mut batches = Batches::default();
-    status(&mut batches, &BatchOrder::Enter(Box::new(file(false))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(false))));
     let report = |position, taken| {
         let progress = BatchProgress { position, taken, ..BatchProgress::default() };
         BatchOrder::Report { key: 7, progress, next: Next::GoesOn }
     };
-    assert_eq!(status(&mut batches, &report(1, 1)), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &BatchOrder::Cancel { key: 7, by: by("bo") }), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &report(2, 2)), BatchStatus::Created, "the item was in flight");
-    assert_eq!(status(&mut batches, &report(1, 1)), BatchStatus::AlreadyEnded);
+    assert_eq!(apply_and_get_status(&mut batches, &report(1, 1)), BatchStatus::Created);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &BatchOrder::Cancel { key: 7, by: by("bo") }),
+        BatchStatus::Created
+    );
+    assert_eq!(
+        apply_and_get_status(&mut batches, &report(2, 2)),
+        BatchStatus::Created,
+        "the item was in flight"
+    );
+    assert_eq!(apply_and_get_status(&mut batches, &report(1, 1)), BatchStatus::AlreadyEnded);
     let entry = batches.get(7).unwrap();
     assert_eq!((entry.state, entry.progress.position), (BatchState::Cancelled, 2));
     assert_eq!(batches.audit(), Vec::<String>::new());
@@ -136,7 +155,7 @@ fn throughput_is_measured_from_the_last_pause() {
 #[test]
 fn audit_detects_invariant_violations() {
     let mut batches = Batches::default();
-    status(&mut batches, &BatchOrder::Enter(Box::new(file(true))));
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(true))));
     assert_eq!(batches.audit(), Vec::<String>::new());
     let corruptions: [fn(&mut BatchEntry); 4] = [
         |entry| entry.state = BatchState::GoesOn,
@@ -158,36 +177,39 @@ fn held_file_is_decided_once_and_voided_before_cancellation() {
     let decide = |key, decision| BatchOrder::Decide { key, decision };
     let done = |key| BatchOrder::Report { key, progress: BatchProgress::default(), next: Next::Done };
     let cancel = |key| BatchOrder::Cancel { key, by: by("anna") };
-    assert_eq!(status(&mut batches, &decide(7, Decision::Post)), BatchStatus::NotFound);
+    assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::NotFound);
     for key in [7, 8] {
-        assert_eq!(status(&mut batches, &BatchOrder::Enter(Box::new(held(key)))), BatchStatus::Created);
+        assert_eq!(
+            apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(held(key)))),
+            BatchStatus::Created
+        );
     }
     let plain = BatchFile { key: 9, ..file(false) };
-    assert_eq!(status(&mut batches, &BatchOrder::Enter(Box::new(plain))), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &decide(9, Decision::Post)), BatchStatus::NotHeld);
-    assert_eq!(status(&mut batches, &decide(7, Decision::Post)), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &decide(7, Decision::Void)), BatchStatus::Exists);
-    assert_eq!(status(&mut batches, &cancel(7)), BatchStatus::AlreadyDecided);
+    assert_eq!(apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(plain))), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &decide(9, Decision::Post)), BatchStatus::NotHeld);
+    assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Void)), BatchStatus::Exists);
+    assert_eq!(apply_and_get_status(&mut batches, &cancel(7)), BatchStatus::AlreadyDecided);
     assert_eq!(batches.get(7).unwrap().state, BatchState::Posts);
-    assert_eq!(status(&mut batches, &done(7)), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &done(7)), BatchStatus::Created);
     assert_eq!(batches.get(7).unwrap().state, BatchState::Done);
 
-    assert_eq!(status(&mut batches, &cancel(8)), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &cancel(8)), BatchStatus::Created);
     assert_eq!(batches.get(8).unwrap().state, BatchState::Voids, "reservations are voided first");
-    assert_eq!(status(&mut batches, &cancel(8)), BatchStatus::Exists);
-    assert_eq!(status(&mut batches, &decide(8, Decision::Post)), BatchStatus::Exists);
-    assert_eq!(status(&mut batches, &done(8)), BatchStatus::Created);
+    assert_eq!(apply_and_get_status(&mut batches, &cancel(8)), BatchStatus::Exists);
+    assert_eq!(apply_and_get_status(&mut batches, &decide(8, Decision::Post)), BatchStatus::Exists);
+    assert_eq!(apply_and_get_status(&mut batches, &done(8)), BatchStatus::Created);
     assert_eq!(batches.get(8).unwrap().state, BatchState::Cancelled);
 }
 
 #[test]
 fn registry_commands_and_replies_round_trip() {
     let mut batches = Batches::default();
-    status(&mut batches, &BatchOrder::Enter(Box::new(file(true))));
-    status(&mut batches, &BatchOrder::Release { key: 7, by: by("bo") });
+    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(file(true))));
+    apply_and_get_status(&mut batches, &BatchOrder::Release { key: 7, by: by("bo") });
     let progress = BatchProgress { position: 2, taken: 1, taken_sum: Amount::new(5), refused: 1 };
     let next = Next::WaitsFor(BusinessDate::new(20_000));
-    status(&mut batches, &BatchOrder::Report { key: 7, progress, next });
+    apply_and_get_status(&mut batches, &BatchOrder::Report { key: 7, progress, next });
     let bytes = batches.to_bytes();
     assert_eq!(Batches::from_bytes(&bytes).unwrap(), batches);
     assert_eq!(Batches::from_bytes(&[]).unwrap(), Batches::default());

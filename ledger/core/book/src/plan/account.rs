@@ -5,7 +5,7 @@ use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::opening::AccountOpening;
 use crate::outcome::Outcome;
-use crate::plan::View;
+use crate::plan::PlanningView;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::{CreateAccountStatus as Status, CreateTransferStatus};
 
@@ -18,7 +18,7 @@ pub(crate) struct AccountRequest<'a> {
     pub(crate) timestamp: Timestamp,
 }
 
-impl View<'_> {
+impl PlanningView<'_> {
     pub(crate) fn plan_account(&self, request: AccountRequest<'_>) -> Result<AccountPlan, AccountRejected> {
         let account = request.account;
         let rejected_with = |status| Err(reject(status, request.timestamp));
@@ -40,7 +40,7 @@ impl View<'_> {
             } else {
                 AccountFlags::HAS_LIMIT
             };
-            let exists = account_exists(request, self.account(slot), internal_flags);
+            let exists = existing_account_rejection(request, self.account(slot), internal_flags);
             let is_same =
                 exists.status == Status::Exists && self.book.behaviour().compares_opening_on_account_retry();
             let difference = request.opening.filter(|_| is_same);
@@ -113,7 +113,7 @@ fn first_invalid_field(account: &Account) -> Option<Status> {
 
 /// Returns the first field in which a repeated request differs from the existing account, or `exists` with
 /// the original timestamp. `internal_flags` are set by the book, never by clients.
-fn account_exists(
+fn existing_account_rejection(
     request: AccountRequest<'_>,
     existing: &Account,
     internal_flags: AccountFlags,

@@ -12,7 +12,7 @@
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
 //! something.
 
-use super::{Effect, SpendingKind, TransferPlan, TransferRejected, TransferRequest, View};
+use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::customer::CustomerState;
@@ -26,7 +26,7 @@ use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 /// The maximum distance between the legs of a reversed exchange. A chain can contain thousands of transfers.
 const LEG_DISTANCE_MAX: usize = 64;
 
-impl View<'_> {
+impl PlanningView<'_> {
     /// Plans a transfer, given the events of its command and its index among them.
     #[inline]
     pub(crate) fn plan_in_command(
@@ -69,11 +69,11 @@ impl View<'_> {
         };
         let (payer, payee) = (state(plan.debit), state(plan.credit));
         let is_closed = payee == Some(CustomerState::Closed);
-        let moves = matches!(plan.effect, Effect::Post | Effect::Reserve(_));
+        let moves = matches!(plan.effect, BalanceEffect::Post | BalanceEffect::Reserve(_));
         if !moves || (payer.is_none() && !is_closed) {
             return None;
         }
-        match self.spending(request) {
+        match self.classify_spending(request) {
             Err(status) => Some(status),
             Ok(SpendingKind::Own | SpendingKind::Reversal(_)) if is_closed => Some(Status::CustomerIsClosed),
             Ok(SpendingKind::Own) => Some(Status::CustomerMayNotPay),

@@ -1,12 +1,12 @@
 //! Planning that is specific to cross-shard payments. The payee's shard decides, and the payer's shard
 //! applies that decision. See [`clearing`](crate::clearing).
 
-use super::{Effect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
-use crate::plan::View;
+use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
+use crate::plan::PlanningView;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
-impl View<'_> {
+impl PlanningView<'_> {
     /// Returns whether a transfer is a step of a cross-shard payment. Only the writer of a shard's log can
     /// mark it as one.
     #[cold]
@@ -30,12 +30,12 @@ impl View<'_> {
             if transfer.amount > reserved {
                 return request.reject_with(Status::ExceedsPendingTransferAmount);
             }
-            (Transfer { amount: transfer.amount, ..base_record }, Effect::Settle { reserved })
+            (Transfer { amount: transfer.amount, ..base_record }, BalanceEffect::Settle { reserved })
         } else {
             let flags = TransferFlags::NONE;
             (
                 Transfer { user_data_32: transfer.user_data_32, ..base_record },
-                Effect::Release { reserved, flags },
+                BalanceEffect::Release { reserved, flags },
             )
         };
         let (debit, credit) = (pending.debit, pending.credit);

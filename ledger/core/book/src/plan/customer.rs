@@ -1,19 +1,19 @@
 //! Customer-level restrictions on making and receiving payments, independent of account settings. See
 //! [`customer`](crate::customer).
 
-use super::View;
+use super::PlanningView;
 use crate::account::Account;
-use crate::customer::{CustomerState, available_balance, signed};
+use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
 use crate::loan::register::customer;
-use crate::plan::PaymentCheck;
+use crate::plan::PaymentToCheck;
 use crate::quantity::Amount;
 use crate::status::CreateTransferStatus;
 
-impl View<'_> {
+impl PlanningView<'_> {
     /// Returns the reason why a customer may not make a payment, if there is one.
     #[cold]
-    pub(crate) fn payer_rejection(&self, payment: &PaymentCheck<'_>) -> Option<CreateTransferStatus> {
-        let PaymentCheck {
+    pub(crate) fn payer_rejection(&self, payment: &PaymentToCheck<'_>) -> Option<CreateTransferStatus> {
+        let PaymentToCheck {
             payer: (_, debit),
             payee: (payee, _),
             amount,
@@ -44,7 +44,7 @@ impl View<'_> {
             return Some(CreateTransferStatus::ExceedsCustomerYearMax);
         }
         let available = available_balance(debit).max(0);
-        let overdrawn = signed(amount).saturating_sub(available).max(0);
+        let overdrawn = saturating_signed_amount(amount).saturating_sub(available).max(0);
         let parties = (&self.book.accounts, &self.book.loans);
         let account_at = |slot| if sees_chains { *self.account(slot) } else { *self.book.accounts.get(slot) };
         let may_owe = overdrawn == 0
@@ -75,11 +75,13 @@ impl View<'_> {
             .filter(|holdings| holdings.ledger == credit.ledger);
         // Pending credits count towards the customer's balance.
         let counts_reserved = self.book.behaviour().counts_pending_credits_in_balance_limit();
-        let pending_credits =
-            |account: &Account| if counts_reserved { signed(account.credits_pending) } else { 0 };
+        let pending_credits = |account: &Account| {
+            if counts_reserved { saturating_signed_amount(account.credits_pending) } else { 0 }
+        };
         let holdings =
             holdings.map(|account| available_balance(account).saturating_add(pending_credits(account)));
-        let holdings = holdings.fold(signed(amount), i128::saturating_add);
-        (holdings > signed(limit)).then_some(CreateTransferStatus::ExceedsCustomerBalanceMax)
+        let holdings = holdings.fold(saturating_signed_amount(amount), i128::saturating_add);
+        (holdings > saturating_signed_amount(limit))
+            .then_some(CreateTransferStatus::ExceedsCustomerBalanceMax)
     }
 }

@@ -5,11 +5,11 @@ use super::resolution::resolved_amount;
 use super::{TransferRejected, TransferRequest, reject};
 use crate::clearing::as_submitted;
 use crate::outcome::Outcome;
-use crate::plan::View;
+use crate::plan::PlanningView;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
-impl View<'_> {
+impl PlanningView<'_> {
     #[cold]
     pub(super) fn transfer_exists(
         &self,

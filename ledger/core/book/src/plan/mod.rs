@@ -23,10 +23,10 @@ use crate::transfer::{Transfer, TransferFlags};
 
 pub(crate) use account::{AccountRequest, can_have_limit};
 pub use exists::first_difference;
-pub(crate) use purpose::PaymentCheck;
+pub(crate) use purpose::PaymentToCheck;
 pub(crate) use request::TransferRequest;
 pub(crate) use spending::SpendingKind;
-pub(crate) use view::{Overlay, PendingState, View};
+pub(crate) use view::{PendingState, PlannedChainChanges, PlanningView};
 
 /// A rejection: the status code and the timestamp returned to the client.
 pub(crate) type Rejected<S> = Outcome<S>;
@@ -45,16 +45,16 @@ pub(crate) struct TransferPlan {
     pub(crate) credit: AccountSlot,
     /// The timestamp of the first transfer in the chain, or the record's own if it is not in a chain.
     pub(crate) chain: Timestamp,
-    pub(crate) effect: Effect,
+    pub(crate) effect: BalanceEffect,
     pub(crate) spending: SpendingKind,
 }
 
 impl TransferPlan {
     /// Returns the account whose spending is affected. For a reversal, this is the original payer.
     #[inline]
-    pub(crate) fn spender(&self) -> AccountSlot {
+    pub(crate) fn spending_account(&self) -> AccountSlot {
         match (self.spending, self.effect) {
-            (SpendingKind::Reversal(_), Effect::Post) => self.credit,
+            (SpendingKind::Reversal(_), BalanceEffect::Post) => self.credit,
             (SpendingKind::Reversal(_) | SpendingKind::Own | SpendingKind::Exempt(_), _) => self.debit,
         }
     }
@@ -63,14 +63,15 @@ impl TransferPlan {
     pub(crate) fn resolved_id(&self) -> TransferId {
         match self.effect {
             // This reservation has no separate record.
-            Effect::Settle { .. } | Effect::Release { .. }
+            BalanceEffect::Settle { .. } | BalanceEffect::Release { .. }
                 if self.record.flags.contains(TransferFlags::TO_OTHER_SHARD) =>
             {
                 self.record.id
             }
-            Effect::Post | Effect::Reserve(_) | Effect::Settle { .. } | Effect::Release { .. } => {
-                self.record.ended_id()
-            }
+            BalanceEffect::Post
+            | BalanceEffect::Reserve(_)
+            | BalanceEffect::Settle { .. }
+            | BalanceEffect::Release { .. } => self.record.ended_id(),
         }
     }
 
@@ -82,7 +83,7 @@ impl TransferPlan {
 
 /// The effect of a record on the balances of its accounts.
 #[derive(Clone, Copy)]
-pub(crate) enum Effect {
+pub(crate) enum BalanceEffect {
     /// Adds to the posted balances.
     Post,
     /// Adds to the pending balances and closes the accounts that the flags specify.
@@ -93,34 +94,34 @@ pub(crate) enum Effect {
     Release { reserved: Amount, flags: TransferFlags },
 }
 
-const NO_OVERFLOW: &str = "planning verified that the sum does not overflow";
+const NO_OVERFLOW_INVARIANT: &str = "planning verified that the sum does not overflow";
 const RESERVATION_INVARIANT: &str =
     "a reservation remains in its account's pending balance until it is resolved";
 
 fn add(balance: &mut Amount, amount: Amount) {
-    *balance = balance.checked_add(amount).expect(NO_OVERFLOW);
+    *balance = balance.checked_add(amount).expect(NO_OVERFLOW_INVARIANT);
 }
 
 fn subtract(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_sub(amount).expect(RESERVATION_INVARIANT);
 }
 
-impl Effect {
+impl BalanceEffect {
     #[inline]
     pub(crate) fn apply_to_debit_account(&self, account: &mut Account, amount: Amount) {
         match self {
-            Effect::Post => add(&mut account.debits_posted, amount),
-            Effect::Reserve(flags) => {
+            BalanceEffect::Post => add(&mut account.debits_posted, amount),
+            BalanceEffect::Reserve(flags) => {
                 add(&mut account.debits_pending, amount);
                 if flags.contains(TransferFlags::CLOSING_DEBIT) {
                     account.flags = account.flags.with(AccountFlags::CLOSED);
                 }
             }
-            Effect::Settle { reserved } => {
+            BalanceEffect::Settle { reserved } => {
                 subtract(&mut account.debits_pending, *reserved);
                 add(&mut account.debits_posted, amount);
             }
-            Effect::Release { reserved, flags } => {
+            BalanceEffect::Release { reserved, flags } => {
                 subtract(&mut account.debits_pending, *reserved);
                 if flags.contains(TransferFlags::CLOSING_DEBIT) {
                     account.flags = account.flags.without(AccountFlags::CLOSED);
@@ -132,18 +133,18 @@ impl Effect {
     #[inline]
     pub(crate) fn apply_to_credit_account(&self, account: &mut Account, amount: Amount) {
         match self {
-            Effect::Post => add(&mut account.credits_posted, amount),
-            Effect::Reserve(flags) => {
+            BalanceEffect::Post => add(&mut account.credits_posted, amount),
+            BalanceEffect::Reserve(flags) => {
                 add(&mut account.credits_pending, amount);
                 if flags.contains(TransferFlags::CLOSING_CREDIT) {
                     account.flags = account.flags.with(AccountFlags::CLOSED);
                 }
             }
-            Effect::Settle { reserved } => {
+            BalanceEffect::Settle { reserved } => {
                 subtract(&mut account.credits_pending, *reserved);
                 add(&mut account.credits_posted, amount);
             }
-            Effect::Release { reserved, flags } => {
+            BalanceEffect::Release { reserved, flags } => {
                 subtract(&mut account.credits_pending, *reserved);
                 if flags.contains(TransferFlags::CLOSING_CREDIT) {
                     account.flags = account.flags.without(AccountFlags::CLOSED);

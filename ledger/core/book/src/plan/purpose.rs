@@ -2,7 +2,7 @@
 
 use crate::account::Account;
 use crate::clearing::is_clearing;
-use crate::plan::View;
+use crate::plan::PlanningView;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::Transfer;
@@ -11,7 +11,7 @@ use fen_terms::Day;
 /// A payment as seen by rules, holds and limits. It may come from a transfer, a loan operation or a
 /// receivable operation.
 #[derive(Clone, Copy)]
-pub(crate) struct PaymentCheck<'a> {
+pub(crate) struct PaymentToCheck<'a> {
     pub(crate) payer: (AccountSlot, &'a Account),
     /// The payee's account, and its code if known.
     pub(crate) payee: (AccountId, Option<Code>),
@@ -21,7 +21,7 @@ pub(crate) struct PaymentCheck<'a> {
     pub(crate) repays_own_debt: bool,
 }
 
-impl View<'_> {
+impl PlanningView<'_> {
     /// Checks a transfer from an account that has a rule or a hold. Returns the status of the first violated
     /// restriction.
     #[cold]
@@ -40,13 +40,13 @@ impl View<'_> {
             (payee.id, Some(payee.code))
         };
         let today = self.book.spending_day(timestamp);
-        self.first_violation(&PaymentCheck { payer, payee, amount, today, repays_own_debt: false })
+        self.first_violation(&PaymentToCheck { payer, payee, amount, today, repays_own_debt: false })
     }
 
     /// Returns the status of the first restriction that a payment of any kind violates.
     #[cold]
-    pub(crate) fn first_violation(&self, payment: &PaymentCheck<'_>) -> Option<Status> {
-        let PaymentCheck { payer: (slot, debit), payee: (payee, code), amount, today, .. } = *payment;
+    pub(crate) fn first_violation(&self, payment: &PaymentToCheck<'_>) -> Option<Status> {
+        let PaymentToCheck { payer: (slot, debit), payee: (payee, code), amount, today, .. } = *payment;
         if self.book.deposits.is_dormant(slot) {
             return Some(Status::DebitAccountIsDormant);
         }

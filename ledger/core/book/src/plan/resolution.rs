@@ -1,15 +1,15 @@
 //! Validation rules for posting or voiding a pending transfer, in the order in which they are checked.
 
-use super::{Effect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
+use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejected, TransferRequest};
 use crate::account::AccountFlags;
 use crate::clearing::is_clearing;
 use crate::pendings::Pending;
-use crate::plan::{PendingState, View};
+use crate::plan::{PendingState, PlanningView};
 use crate::quantity::{Amount, Timestamp};
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
-impl View<'_> {
+impl PlanningView<'_> {
     pub(super) fn plan_resolution(
         &self,
         request: TransferRequest<'_>,
@@ -173,9 +173,9 @@ fn resolution_plan(
         timestamp,
     };
     let effect = if request.has(TransferFlags::VOID_PENDING_TRANSFER) {
-        Effect::Release { reserved: reserved.amount, flags: reserved.flags }
+        BalanceEffect::Release { reserved: reserved.amount, flags: reserved.flags }
     } else {
-        Effect::Settle { reserved: reserved.amount }
+        BalanceEffect::Settle { reserved: reserved.amount }
     };
     let (debit, credit) = (pending.debit, pending.credit);
     TransferPlan { record, debit, credit, chain: timestamp, effect, spending: SpendingKind::Own }

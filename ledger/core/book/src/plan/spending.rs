@@ -1,6 +1,6 @@
 //! Classifies a transfer for spending rules and limits, and computes its effect on the amounts spent.
 
-use super::{Effect, TransferPlan, TransferRequest, View};
+use super::{BalanceEffect, PlanningView, TransferPlan, TransferRequest};
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
@@ -8,7 +8,7 @@ use crate::customer::CustomerState;
 use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use crate::loan::register::customer;
 use crate::pendings::Pending;
-use crate::purpose::{PaymentStep, REMAINDER_CODE};
+use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::reversal::{is_reversal, previous_attempt_id, reversed_payment_id};
@@ -51,19 +51,19 @@ fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
     is_bank_id(record.id.get())
         || is_loan_code(code)
-        || matches!(code, DUE_CODE | RECOURSE_CODE | REMAINDER_CODE)
+        || matches!(code, DUE_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
 }
 
 fn is_loan_code(code: u16) -> bool {
     code > EVENT_CODE && code <= DAY_END_CODE
 }
 
-impl View<'_> {
+impl PlanningView<'_> {
     /// Classifies a transfer whose payer or payee is subject to an agreement.
     ///
     /// # Errors
     /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
-    pub(crate) fn spending(&self, request: TransferRequest<'_>) -> Result<SpendingKind, Status> {
+    pub(crate) fn classify_spending(&self, request: TransferRequest<'_>) -> Result<SpendingKind, Status> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
             return Ok(SpendingKind::Exempt(Timestamp::ZERO));
@@ -193,16 +193,16 @@ impl Book {
         let (mut pays, mut refunded, mut is_final) = (None, 0, false);
         let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_at(reserved));
         match (plan.spending, plan.effect) {
-            (SpendingKind::Reversal(at), Effect::Post) => {
+            (SpendingKind::Reversal(at), BalanceEffect::Post) => {
                 (account, slot, counterparty) =
                     (record.credit_account_id, plan.credit, record.debit_account_id);
                 (refunded, is_final, counted_at) = (amount, true, at.counted);
             }
-            (SpendingKind::Own, Effect::Post | Effect::Reserve(_)) => pays = Some(amount),
-            (SpendingKind::Own, Effect::Settle { reserved }) => {
+            (SpendingKind::Own, BalanceEffect::Post | BalanceEffect::Reserve(_)) => pays = Some(amount),
+            (SpendingKind::Own, BalanceEffect::Settle { reserved }) => {
                 refunded = reserved.get().saturating_sub(amount);
             }
-            (SpendingKind::Own, Effect::Release { reserved, .. }) => {
+            (SpendingKind::Own, BalanceEffect::Release { reserved, .. }) => {
                 (refunded, is_final) = (reserved.get(), true);
             }
             (SpendingKind::Exempt(_) | SpendingKind::Reversal(_), _) => return None,

@@ -1,12 +1,12 @@
 //! Validation rules for posting or reserving a transfer, in the order in which they are checked.
 
 use super::request::TransferRequest;
-use super::{Effect, SpendingKind, TransferPlan, TransferRejected};
+use super::{BalanceEffect, SpendingKind, TransferPlan, TransferRejected};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::clearing::is_clearing;
 use crate::loan::money::MONEY_MAX;
-use crate::plan::View;
+use crate::plan::PlanningView;
 use crate::purpose::LATE_ENTRY_CODE;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::reversal::reversed_payment_id;
@@ -23,7 +23,7 @@ struct TransferAccounts<'a> {
     credit_slot: AccountSlot,
 }
 
-impl View<'_> {
+impl PlanningView<'_> {
     pub(crate) fn plan_transfer(
         &self,
         request: TransferRequest<'_>,
@@ -57,7 +57,7 @@ impl View<'_> {
         if let Some(status) = first_invalid_field(transfer) {
             return request.reject_with(status);
         }
-        let sides = self.sides(request)?;
+        let sides = self.resolve_accounts(request)?;
         let timestamp = self.transfer_timestamp(request, sides)?;
         if let Some(status) =
             closed_account_status(sides).filter(|_| !self.replaces_earlier_reservation(request))
@@ -69,8 +69,11 @@ impl View<'_> {
         let record = Transfer { amount, timestamp, ..*transfer };
         // Funds stay reserved until the other shard has decided.
         let reserves = TransferFlags::PENDING.with(TransferFlags::TO_OTHER_SHARD);
-        let effect =
-            if transfer.flags.intersects(reserves) { Effect::Reserve(transfer.flags) } else { Effect::Post };
+        let effect = if transfer.flags.intersects(reserves) {
+            BalanceEffect::Reserve(transfer.flags)
+        } else {
+            BalanceEffect::Post
+        };
         let chain = if request.chain.is_zero() { timestamp } else { request.chain };
         Ok(TransferPlan {
             record,
@@ -83,7 +86,10 @@ impl View<'_> {
     }
 
     #[inline]
-    fn sides(&self, request: TransferRequest<'_>) -> Result<TransferAccounts<'_>, TransferRejected> {
+    fn resolve_accounts(
+        &self,
+        request: TransferRequest<'_>,
+    ) -> Result<TransferAccounts<'_>, TransferRejected> {
         let transfer = request.transfer;
         let Some(debit_slot) = self.slot_of(transfer.debit_account_id) else {
             return request.reject_with(Status::DebitAccountNotFound);
@@ -174,10 +180,10 @@ impl View<'_> {
         if !fits(credit.credits_posted) || exceeds_control_max(credit) {
             return request.reject_with(Status::OverflowsCreditsPosted);
         }
-        let Some(debits_after) = debits(debit).checked_add(amount) else {
+        let Some(debits_after) = pending_plus_posted_debits(debit).checked_add(amount) else {
             return request.reject_with(Status::OverflowsDebits);
         };
-        let Some(credits_after) = credits(credit).checked_add(amount) else {
+        let Some(credits_after) = pending_plus_posted_credits(credit).checked_add(amount) else {
             return request.reject_with(Status::OverflowsCredits);
         };
         if timestamp.checked_after(request.transfer.timeout).is_none() {
@@ -213,7 +219,7 @@ impl View<'_> {
         amount: Amount,
     ) -> Result<SpendingKind, TransferRejected> {
         let TransferAccounts { debit, credit, .. } = sides;
-        let spending = self.spending(request).or_else(|status| request.reject_with(status))?;
+        let spending = self.classify_spending(request).or_else(|status| request.reject_with(status))?;
         if matches!(spending, SpendingKind::Reversal(_)) && self.is_customer_closed(credit) {
             return request.reject_with(Status::CustomerIsClosed);
         }
@@ -264,11 +270,11 @@ fn moved_amount(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Am
     let mut amount = request.transfer.amount;
     // The other shard checks the balance of the account that a clearing account represents.
     if request.has(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
-        let available = sides.debit.credits_posted.saturating_sub(debits(sides.debit));
+        let available = sides.debit.credits_posted.saturating_sub(pending_plus_posted_debits(sides.debit));
         amount = amount.min(available);
     }
     if request.has(TransferFlags::BALANCING_CREDIT) && !is_clearing(sides.credit.id) {
-        let available = sides.credit.debits_posted.saturating_sub(credits(sides.credit));
+        let available = sides.credit.debits_posted.saturating_sub(pending_plus_posted_credits(sides.credit));
         amount = amount.min(available);
     }
     amount
@@ -283,15 +289,15 @@ fn closed_account_status(sides: TransferAccounts<'_>) -> Option<Status> {
     sides.credit.flags.contains(AccountFlags::CLOSED).then_some(Status::CreditAccountAlreadyClosed)
 }
 
-const SUM_FITS: &str =
+const SUM_FITS_INVARIANT: &str =
     "pending plus posted cannot overflow: overflows_debits and overflows_credits are rejected";
 
-fn debits(account: &Account) -> Amount {
-    account.debits_posted.checked_add(account.debits_pending).expect(SUM_FITS)
+fn pending_plus_posted_debits(account: &Account) -> Amount {
+    account.debits_posted.checked_add(account.debits_pending).expect(SUM_FITS_INVARIANT)
 }
 
-fn credits(account: &Account) -> Amount {
-    account.credits_posted.checked_add(account.credits_pending).expect(SUM_FITS)
+fn pending_plus_posted_credits(account: &Account) -> Amount {
+    account.credits_posted.checked_add(account.credits_pending).expect(SUM_FITS_INVARIANT)
 }
 
 /// Returns the first rule that the fields violate on their own, regardless of the book's state.

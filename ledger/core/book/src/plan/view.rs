@@ -1,6 +1,6 @@
 //! The state that planning reads: the book, overlaid with the effects of the earlier events of an open chain.
 //!
-//! A chain is atomic. Its events are planned in order against an [`Overlay`] that holds the effects of the
+//! A chain is atomic. Its events are planned in order against an [`PlannedChainChanges`] that holds the effects of the
 //! preceding ones, and are posted only after the last one is planned. Nothing is therefore ever rolled back.
 
 use crate::account::{Account, AccountFlags};
@@ -11,7 +11,7 @@ use crate::home::{Home, home};
 use crate::loan::money::Money;
 use crate::loan::register::customer;
 use crate::pendings::Pending;
-use crate::plan::{AccountPlan, Effect, TransferPlan};
+use crate::plan::{AccountPlan, BalanceEffect, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 
 /// The changes that the planned events of the open chain would make.
 #[derive(Clone, Default)]
-pub(crate) struct Overlay {
+pub(crate) struct PlannedChainChanges {
     accounts: BTreeMap<AccountSlot, Account>,
     opened: BTreeMap<AccountId, AccountSlot>,
     limits: BTreeMap<AccountSlot, Amount>,
@@ -36,9 +36,9 @@ pub(crate) struct Overlay {
     last_transfer_timestamp: Timestamp,
 }
 
-impl Overlay {
+impl PlannedChainChanges {
     /// Makes a planned account visible to later events of the chain.
-    pub(crate) fn open(&mut self, book: &Book, plan: &AccountPlan) -> AccountSlot {
+    pub(crate) fn add_planned_account(&mut self, book: &Book, plan: &AccountPlan) -> AccountSlot {
         let slot = index_to_slot(book.accounts.len().saturating_add(self.opened.len()));
         self.opened.insert(plan.account.id, slot);
         let mut account = plan.account;
@@ -70,7 +70,7 @@ impl Overlay {
     }
 
     /// Counts a planned transfer's spending in the same way as posting will.
-    fn spend(&mut self, book: &Book, plan: &TransferPlan) {
+    fn add_planned_spending(&mut self, book: &Book, plan: &TransferPlan) {
         let pending_id = plan.record.pending_id;
         let reserved = self.pendings.get(&pending_id).or_else(|| book.pendings.get(pending_id));
         let Some(change) = book.spending_change(plan, reserved) else { return };
@@ -91,8 +91,8 @@ impl Overlay {
     /// Makes a repayment from a sale, or its refund if negative, visible to later events of the chain.
     pub(crate) fn repay_takings(&mut self, book: &Book, slot: AccountSlot, amount: Money) {
         let account = self.accounts.entry(slot).or_insert_with(|| *book.accounts.get(slot));
-        Effect::Post.apply_to_debit_account(account, amount.or_zero().to_amount());
-        Effect::Post.apply_to_credit_account(account, (-amount).or_zero().to_amount());
+        BalanceEffect::Post.apply_to_debit_account(account, amount.or_zero().to_amount());
+        BalanceEffect::Post.apply_to_credit_account(account, (-amount).or_zero().to_amount());
         let (repaid, has_refund) = self.takings.entry(slot).or_default();
         *repaid += amount;
         *has_refund |= amount < Money::ZERO;
@@ -104,14 +104,14 @@ impl Overlay {
     }
 
     /// Makes a planned transfer visible to later events of the chain.
-    pub(crate) fn post(&mut self, book: &Book, plan: &TransferPlan) {
+    pub(crate) fn add_planned_transfer(&mut self, book: &Book, plan: &TransferPlan) {
         let account = |overlay: &Self, slot| match overlay.accounts.get(&slot) {
             Some(account) => *account,
             None => *book.accounts.get(slot),
         };
-        let has_agreements = account(self, plan.spender()).flags.contains(AccountFlags::RESTRICTED);
+        let has_agreements = account(self, plan.spending_account()).flags.contains(AccountFlags::RESTRICTED);
         if has_agreements && book.behaviour().counts_chain_members_sequentially() {
-            self.spend(book, plan);
+            self.add_planned_spending(book, plan);
         }
         let mut debit = account(self, plan.debit);
         let mut credit = account(self, plan.credit);
@@ -141,13 +141,13 @@ pub(crate) enum PendingState<'a> {
 
 /// A read view of the book, the records prefetched for the command, and the open chain.
 #[derive(Clone, Copy)]
-pub(crate) struct View<'a> {
+pub(crate) struct PlanningView<'a> {
     pub(crate) book: &'a Book,
     pub(crate) prefetch: &'a Prefetch,
-    pub(crate) overlay: Option<&'a Overlay>,
+    pub(crate) overlay: Option<&'a PlannedChainChanges>,
 }
 
-impl<'a> View<'a> {
+impl<'a> PlanningView<'a> {
     #[inline]
     pub(crate) fn slot_of(&self, id: AccountId) -> Option<AccountSlot> {
         if let Some(overlay) = self.overlay
@@ -216,7 +216,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Returns the record that a post or void refers to. Like [`View::record`], but includes transfers that
+    /// Returns the record that a post or void refers to. Like [`PlanningView::record`], but includes transfers that
     /// are pending or were pending when the command started, so that storage need not prefetch them.
     pub(crate) fn reserved_record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(open) = self.open_pending(id) {

@@ -6,7 +6,7 @@ use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
 use crate::book::Book;
 use crate::pendings::Pending;
-use crate::plan::{Effect, SpendingKind, TransferPlan};
+use crate::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::TransferFlags;
 
@@ -61,7 +61,8 @@ impl Book {
     /// is left unchanged.
     pub fn forget_sent(&mut self, id: TransferId) {
         let Some(outgoing) = self.pendings.get_unrecorded(id).copied() else { return };
-        let effect = Effect::Release { reserved: outgoing.transfer.amount, flags: TransferFlags::NONE };
+        let effect =
+            BalanceEffect::Release { reserved: outgoing.transfer.amount, flags: TransferFlags::NONE };
         self.move_reserved(effect, outgoing.transfer.amount, [outgoing.debit, outgoing.credit]);
         self.close_pending(id);
     }
@@ -73,7 +74,7 @@ impl Book {
     }
 
     /// Changes only the pending balances, without writing to history.
-    fn move_reserved(&mut self, effect: Effect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
+    fn move_reserved(&mut self, effect: BalanceEffect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
         effect.apply_to_debit_account(self.accounts.table.get_mut(slot_to_index(debit)), amount);
         effect.apply_to_credit_account(self.accounts.table.get_mut(slot_to_index(credit)), amount);
     }
@@ -88,7 +89,7 @@ impl Book {
             return self.record_spending(plan);
         }
         let (reserved, flags) = (outgoing.transfer.amount, TransferFlags::NONE);
-        self.record_spending(&TransferPlan { effect: Effect::Release { reserved, flags }, ..*plan });
-        self.record_spending(&TransferPlan { effect: Effect::Post, ..*plan });
+        self.record_spending(&TransferPlan { effect: BalanceEffect::Release { reserved, flags }, ..*plan });
+        self.record_spending(&TransferPlan { effect: BalanceEffect::Post, ..*plan });
     }
 }

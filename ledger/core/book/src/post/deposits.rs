@@ -2,12 +2,12 @@
 //! payments.
 
 use crate::account::AccountFlags;
-use crate::bank_ids::ONES;
+use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::book::Book;
 use crate::deposit::register::balance;
 use crate::deposit::{INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use crate::loan::register::customer;
-use crate::plan::{Effect, SpendingKind, TransferPlan};
+use crate::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::reversal::returned_payment;
 use crate::transfer::TransferFlags;
@@ -30,10 +30,10 @@ impl Book {
     #[cold]
     pub(crate) fn count_payment(&mut self, plan: &TransferPlan) {
         let is_paid = match plan.effect {
-            Effect::Post | Effect::Settle { .. } => !plan.record.amount.is_zero(),
-            Effect::Reserve(_) | Effect::Release { .. } => false,
+            BalanceEffect::Post | BalanceEffect::Settle { .. } => !plan.record.amount.is_zero(),
+            BalanceEffect::Reserve(_) | BalanceEffect::Release { .. } => false,
         };
-        let is_by_bank = plan.record.id.get() >> 64 == ONES;
+        let is_by_bank = plan.record.id.get() >> 64 == LOW_64_BITS_MASK;
         if !is_paid || is_by_bank && INTEREST_POSTING_CODES.contains(&plan.record.code.get()) {
             return;
         }

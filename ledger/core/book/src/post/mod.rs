@@ -11,7 +11,7 @@ use crate::journal::NO_SLOT;
 use crate::loan::control::counterparty_control;
 use crate::loan::money::Money;
 use crate::pendings::Pending;
-use crate::plan::{AccountPlan, Effect, SpendingKind, TransferPlan};
+use crate::plan::{AccountPlan, BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
 use crate::tail::burned_id_record;
@@ -42,17 +42,17 @@ impl Book {
         let record = &plan.record;
         if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             match plan.effect {
-                Effect::Settle { .. } => self.settle_outgoing(plan),
-                Effect::Release { .. } => self.release_outgoing(plan),
-                Effect::Reserve(_) | Effect::Post => self.reserve_outgoing(plan),
+                BalanceEffect::Settle { .. } => self.settle_outgoing(plan),
+                BalanceEffect::Release { .. } => self.release_outgoing(plan),
+                BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing(plan),
             }
             return;
         }
-        if self.accounts.get(plan.spender()).flags.contains(AccountFlags::RESTRICTED) {
+        if self.accounts.get(plan.spending_account()).flags.contains(AccountFlags::RESTRICTED) {
             self.record_spending(plan);
         }
         self.move_planned_funds(plan);
-        if let Effect::Settle { reserved } = plan.effect
+        if let BalanceEffect::Settle { reserved } = plan.effect
             && reserved != record.amount
         {
             self.tail.record_partial_post(reserved);
@@ -83,7 +83,7 @@ impl Book {
     /// timestamps never decrease along the journal, and stores the release time in `user_data_64`.
     pub(crate) fn post_expiry(&mut self, pending: &Pending, now: Timestamp) {
         let reserved = &pending.transfer;
-        let effect = Effect::Release { reserved: reserved.amount, flags: reserved.flags };
+        let effect = BalanceEffect::Release { reserved: reserved.amount, flags: reserved.flags };
         let slots = [pending.debit, pending.credit];
         self.move_money(effect, reserved.amount, slots);
         let record = Transfer {
@@ -109,11 +109,11 @@ impl Book {
     }
 
     /// Marks an id as permanently rejected.
-    pub(crate) fn burn(&mut self, id: TransferId) {
+    pub(crate) fn mark_id_permanently_rejected(&mut self, id: TransferId) {
         self.burn_with_reason(id, 0);
     }
 
-    /// Like [`Book::burn`], but stores the reason in `user_data_32`, because the source shard may request it
+    /// Like [`Book::mark_id_permanently_rejected`], but stores the reason in `user_data_32`, because the source shard may request it
     /// again.
     pub(crate) fn burn_leg(&mut self, id: TransferId, status: CreateTransferStatus) {
         self.burn_with_reason(id, u32::from(status.number()));
@@ -160,7 +160,7 @@ impl Book {
     }
 
     #[inline]
-    fn move_money(&mut self, effect: Effect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
+    fn move_money(&mut self, effect: BalanceEffect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
         for slot in [debit, credit] {
             if self.needs_deposit_update(slot) {
                 self.record_closing_balance(slot);
@@ -170,14 +170,14 @@ impl Book {
         let account = self.accounts.table.get_mut(slot_to_index(debit));
         if account.reserved != chunk_marker {
             let opening = self.pendings.without_unrecorded(debit, account.balances());
-            self.tail.touch(debit, opening, account.reserved);
+            self.tail.record_first_account_entry(debit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
         effect.apply_to_debit_account(account, amount);
         let account = self.accounts.table.get_mut(slot_to_index(credit));
         if account.reserved != chunk_marker {
             let opening = self.pendings.without_unrecorded(credit, account.balances());
-            self.tail.touch(credit, opening, account.reserved);
+            self.tail.record_first_account_entry(credit, opening, account.reserved);
             account.reserved = chunk_marker;
         }
         effect.apply_to_credit_account(account, amount);

@@ -2,7 +2,7 @@
 
 use crate::book::Book;
 use crate::loan::register::customer;
-use crate::plan::{Effect, SpendingKind, TransferPlan};
+use crate::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::Timestamp;
 use fen_terms::Day;
 
@@ -13,10 +13,10 @@ impl Book {
         if !self.behaviour().counts_spending_by_origin() {
             return self.record_spending_before_v5(plan);
         }
-        if let (Effect::Reserve(_), SpendingKind::Exempt(counted_at)) = (plan.effect, plan.spending) {
+        if let (BalanceEffect::Reserve(_), SpendingKind::Exempt(counted_at)) = (plan.effect, plan.spending) {
             self.purposes.spending_timestamps.insert(plan.record.id, counted_at);
         }
-        if let (Effect::Reserve(_), SpendingKind::Reversal(_)) = (plan.effect, plan.spending) {
+        if let (BalanceEffect::Reserve(_), SpendingKind::Reversal(_)) = (plan.effect, plan.spending) {
             self.purposes.spending_timestamps.insert(plan.record.id, Timestamp::ZERO);
         }
         self.purposes.remainders.remove(&plan.record.id);
@@ -36,9 +36,9 @@ impl Book {
             self.pendings.get(plan.record.pending_id).map(|pending| day_of(pending.transfer.timestamp));
         let amount = plan.record.amount.get();
         let (increase, decrease, is_released) = match plan.effect {
-            Effect::Post | Effect::Reserve(_) => (amount, 0, false),
-            Effect::Settle { reserved } => (0, reserved.get().saturating_sub(amount), false),
-            Effect::Release { reserved, .. } => (0, reserved.get(), true),
+            BalanceEffect::Post | BalanceEffect::Reserve(_) => (amount, 0, false),
+            BalanceEffect::Settle { reserved } => (0, reserved.get().saturating_sub(amount), false),
+            BalanceEffect::Release { reserved, .. } => (0, reserved.get(), true),
         };
         let [payer, payee] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         if customer(payer) != customer(payee) {
@@ -47,7 +47,7 @@ impl Book {
         if self.purposes.get(plan.debit).is_none() {
             return;
         }
-        self.purposes.change(plan.debit, |restrictions| {
+        self.purposes.update_restrictions(plan.debit, |restrictions| {
             if restrictions.rule.is_none() {
                 return;
             }

@@ -20,7 +20,7 @@ use crate::quantity::{AccountId, Code, Timestamp, TransferId};
 pub use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 
 /// The code of the transfer that moves the remaining balance when a rule ends.
-pub const REMAINDER_CODE: u16 = 9_411;
+pub const RULE_REMAINDER_TRANSFER_CODE: u16 = 9_411;
 
 /// The payee of a transfer, when that payee is on another shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -49,4 +49,4 @@ pub enum PaymentStep {
 pub use self::RemotePayee as PayeeElsewhere;
 
 #[doc(hidden)]
-pub use self::REMAINDER_CODE as REST_CODE;
+pub use self::RULE_REMAINDER_TRANSFER_CODE as REST_CODE;

@@ -1,7 +1,7 @@
 //! Spending rules and holds by account, with the amount spent under each rule.
 
 use super::rule::SpendingRule;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::customer::Customers;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
@@ -132,7 +132,7 @@ impl Purposes {
     }
 
     /// Updates an account's restrictions and returns whether any remain.
-    pub(crate) fn change(
+    pub(crate) fn update_restrictions(
         &mut self,
         slot: AccountSlot,
         change: impl FnOnce(&mut AccountRestrictions),
@@ -164,18 +164,18 @@ impl Purposes {
 
     /// Serialises the state. The result is empty for a book without rules and holds.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         let has_none =
             self.by_account.is_empty() && self.customers.is_empty() && self.closed_through.is_none();
         if has_none && self.spending_timestamps.is_empty() && self.remainders.is_empty() {
             return writer.bytes;
         }
-        writer.optional(self.closed_through, Writer::day);
+        writer.optional(self.closed_through, FieldWriter::day);
         self.customers.write(&mut writer);
         writer.u32(u32::try_from(self.by_account.len()).unwrap_or(u32::MAX));
         for (slot, restrictions) in &self.by_account {
             writer.u32(slot.get());
-            writer.optional(restrictions.rule.as_ref(), Writer::spending_rule);
+            writer.optional(restrictions.rule.as_ref(), FieldWriter::spending_rule);
             writer.u16(u16::try_from(restrictions.holds.len()).unwrap_or(u16::MAX));
             for (reference, hold) in &restrictions.holds {
                 writer.u128(*reference);
@@ -191,7 +191,7 @@ impl Purposes {
             writer.u128(restrictions.spent);
             writer.u32(restrictions.payments);
             writer.u128(restrictions.spent_today);
-            writer.optional(restrictions.day, Writer::day);
+            writer.optional(restrictions.day, FieldWriter::day);
         }
         self.write_extension(&mut writer);
         writer.bytes
@@ -199,7 +199,7 @@ impl Purposes {
 
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
     /// releases' format.
-    fn write_extension(&self, writer: &mut Writer) {
+    fn write_extension(&self, writer: &mut FieldWriter) {
         let has_rules_since =
             self.by_account.values().any(|restrictions| restrictions.since != Timestamp::ZERO);
         if self.spending_timestamps.is_empty()
@@ -224,7 +224,7 @@ impl Purposes {
         });
     }
 
-    fn read_extension(&mut self, reader: &mut Reader<'_>) -> Option<()> {
+    fn read_extension(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         if reader.has_only_zeros() || !reader.flag()? {
             return Some(());
         }
@@ -247,18 +247,18 @@ impl Purposes {
     /// # Errors
     /// Returns an error message if the bytes are malformed.
     pub(crate) fn restore(bytes: &[u8]) -> Result<Self, String> {
-        let mut reader = Reader::new(bytes);
-        let read = |reader: &mut Reader<'_>| {
+        let mut reader = FieldReader::new(bytes);
+        let read = |reader: &mut FieldReader<'_>| {
             let mut purposes = Self::default();
             if reader.is_at_end() {
                 return Some(purposes);
             }
-            purposes.closed_through = reader.optional(Reader::day)?;
+            purposes.closed_through = reader.optional(FieldReader::day)?;
             purposes.customers = Customers::read(reader)?;
             for _ in 0..reader.u32()? {
                 let slot = AccountSlot::new(reader.u32()?);
-                let restrictions = restrictions(reader)?;
-                purposes.change(slot, |empty| *empty = restrictions);
+                let restrictions = read_restrictions(reader)?;
+                purposes.update_restrictions(slot, |empty| *empty = restrictions);
             }
             purposes.read_extension(reader)?;
             reader.has_only_zeros().then_some(purposes)
@@ -282,8 +282,8 @@ fn remainder_date(restrictions: &AccountRestrictions) -> Option<Day> {
     }
 }
 
-fn restrictions(reader: &mut Reader<'_>) -> Option<AccountRestrictions> {
-    let rule = reader.optional(Reader::spending_rule)?;
+fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions> {
+    let rule = reader.optional(FieldReader::spending_rule)?;
     let mut holds = BTreeMap::new();
     for _ in 0..reader.u16()? {
         let (reference, amount) = (reader.u128()?, reader.amount()?);
@@ -298,7 +298,7 @@ fn restrictions(reader: &mut Reader<'_>) -> Option<AccountRestrictions> {
         spent: reader.u128()?,
         payments: reader.u32()?,
         spent_today: reader.u128()?,
-        day: reader.optional(Reader::day)?,
+        day: reader.optional(FieldReader::day)?,
         since: Timestamp::ZERO,
     })
 }

@@ -3,7 +3,7 @@
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::deposit::product::{DepositProduct, OverdrawnDays};
-use crate::deposit::register::{Deposits, NEVER, balance, day};
+use crate::deposit::register::{Deposits, NO_WAKE_DAY, balance, day};
 use crate::deposit::view::DepositView;
 use crate::quantity::{AccountId, BusinessDate, TransferId};
 use fen_deposits::{Deposit, DepositTerms, PostingKind, RunningDeposit, Term};
@@ -15,8 +15,9 @@ impl Book {
     pub fn deposit_products(&self) -> Vec<(u32, &DepositProduct)> {
         let versions = (0_u32..).take(self.deposits.version_count());
         let newest: BTreeMap<u128, u32> =
-            versions.map(|index| (self.deposits.version(index).id, index)).collect();
-        let numbered = |index: u32| (self.deposits.version_number(index), self.deposits.version(index));
+            versions.map(|index| (self.deposits.product_version_at(index).id, index)).collect();
+        let numbered =
+            |index: u32| (self.deposits.version_number(index), self.deposits.product_version_at(index));
         newest.into_values().map(numbered).collect()
     }
 
@@ -25,7 +26,7 @@ impl Book {
         let slot = self.accounts.slot_of(account_id)?;
         let index = self.deposits.of_account(slot)?;
         let record = self.deposits.record(index);
-        let agreed_product = self.deposits.version(record.version);
+        let agreed_product = self.deposits.product_version_at(record.version);
         // Savings follow their product's newest version, so accrued interest is calculated as it will be
         // posted.
         let newest = self
@@ -43,7 +44,7 @@ impl Book {
             Some(matures_on) => self.unposted_term_interest(index, matures_on.min(today), today),
             None => self.earned_since(index, from, today, &balances),
         };
-        let wakes_on = Some(record.wakes_on).filter(|on| *on != NEVER);
+        let wakes_on = Some(record.wakes_on).filter(|on| *on != NO_WAKE_DAY);
         Some(DepositView {
             account_id,
             product_id: product.id,
@@ -123,7 +124,7 @@ impl Book {
     /// Returns the interest-earning balance from each day on.
     pub(crate) fn deposit_balances(&self, index: u32) -> Vec<(Day, i128)> {
         let current = balance(self.accounts.get(self.deposits.record(index).account));
-        self.deposits.balances(index, current)
+        self.deposits.earning_balances_by_day(index, current)
     }
 
     /// Returns the balances before a day that earn interest at the agreed terms. An early withdrawal from a
@@ -132,7 +133,7 @@ impl Book {
     pub(crate) fn accruing_balances(&self, index: u32, before: Day) -> Vec<(Day, i128)> {
         let mut balances = self.deposit_balances(index);
         balances.truncate(balances.partition_point(|(on, _)| *on < before));
-        let terms = &self.deposits.version(self.deposits.record(index).version).terms;
+        let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
         if terms.term.is_some() && terms.early.is_some() {
             let (mut after, mut withdrawn) = (balances.last().map_or(0, |(_, balance)| *balance), 0_i128);
             for (_, balance) in balances.iter_mut().rev() {

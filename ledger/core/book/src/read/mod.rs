@@ -326,7 +326,7 @@ impl Book {
                 let released = part.map_or(record.amount, |part| part.pending_amount);
                 for (index, slot) in slots.iter().enumerate() {
                     if let Some(balances) = balances_by_slot.get_mut(slot) {
-                        post(balances, side(index), record, released);
+                        apply_record_to_balances(balances, side(index), record, released);
                     }
                 }
             }
@@ -379,12 +379,17 @@ fn side(index: usize) -> AccountSide {
 
 /// Applies a record to the balances of the account on the given side. If the record resolves a reservation,
 /// `released` is the amount released.
-fn post(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
+fn apply_record_to_balances(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
     assert!(Movement::of(record.flags, record.amount, released).post(balances, side), "{REPLAY_INVARIANT}");
 }
 
-/// The inverse of [`post`].
-fn unpost(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
+/// The inverse of [`apply_record_to_balances`].
+fn revert_record_from_balances(
+    balances: &mut Balances,
+    side: AccountSide,
+    record: &Transfer,
+    released: Amount,
+) {
     assert!(Movement::of(record.flags, record.amount, released).revert(balances, side), "{REPLAY_INVARIANT}");
 }
 
@@ -413,7 +418,7 @@ impl AccountWalk<'_> {
             }
             let released = part.map_or(record.amount, |part| part.pending_amount);
             let side = side(usize::from(slots[0] != self.slot));
-            post(&mut balances, side, record, released);
+            apply_record_to_balances(&mut balances, side, record, released);
             visit(self.number(position), record, balances)?;
         }
         ControlFlow::Continue(())
@@ -437,7 +442,7 @@ impl AccountWalk<'_> {
             visit(self.number(position), record, balances)?;
             let released = part.map_or(record.amount, |part| part.pending_amount);
             let side = side(usize::from(slots[0] != self.slot));
-            unpost(&mut balances, side, record, released);
+            revert_record_from_balances(&mut balances, side, record, released);
         }
         ControlFlow::Continue(balances)
     }

@@ -3,11 +3,11 @@
 use crate::account::Account;
 use crate::book::Book;
 use crate::loan::classes::Classes;
-use crate::purpose::REMAINDER_CODE;
+use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::RemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day};
-use crate::receivables::tables::{Assignment, Hand, VALUE_DATED};
+use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
 use crate::receivables::view::{Holding, ReceivableView, to_view};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_MARK};
@@ -70,7 +70,7 @@ impl Book {
             credit_account_id: remainder.to,
             amount: remainder.amount,
             ledger: account.ledger,
-            code: Code::new(REMAINDER_CODE),
+            code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
             flags: TransferFlags::BALANCING_DEBIT,
             ..Transfer::default()
         };
@@ -88,7 +88,7 @@ impl Book {
                 Some(Hand::Returned) => RECOURSE_CODE,
                 Some(Hand::Confirmed | Hand::Passed | Hand::Sold) | None => return Some(payment),
             };
-            let (user_data_64, user_data_32) = if assignment.has(VALUE_DATED) {
+            let (user_data_64, user_data_32) = if assignment.has(FLAG_VALUE_DATED) {
                 (VALUE_DATE_MARK, assignment.on.cast_unsigned())
             } else {
                 (0, 0)

@@ -16,7 +16,7 @@
 
 mod register;
 
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::AccountId;
 use num_bigint::BigInt;
 use num_rational::BigRational;
@@ -27,12 +27,12 @@ use std::collections::BTreeMap;
 type AccrualPeriod = (i32, i32);
 
 /// Discounts in minor units.
-pub(crate) type DiscountLines = BTreeMap<AccrualPeriod, i128>;
+pub(crate) type DiscountsByAccrualPeriod = BTreeMap<AccrualPeriod, i128>;
 
 /// The discount income of one of the bank's accounts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct EarnedDiscounts {
-    pub(crate) lines: DiscountLines,
+    pub(crate) lines: DiscountsByAccrualPeriod,
     /// The part of the lines that is already posted to the general ledger.
     pub(crate) posted: i128,
     /// Other income that is earned but not posted yet.
@@ -51,7 +51,11 @@ impl EarnedDiscounts {
     }
 
     /// Replaces the lines `before` with the lines `after`.
-    pub(crate) fn replace_lines(&mut self, before: &DiscountLines, after: &DiscountLines) {
+    pub(crate) fn replace_lines(
+        &mut self,
+        before: &DiscountsByAccrualPeriod,
+        after: &DiscountsByAccrualPeriod,
+    ) {
         let before = before.iter().map(|(days, discount)| (*days, discount.saturating_neg()));
         for (days, discount) in before.chain(after.iter().map(|(days, discount)| (*days, *discount))) {
             let line = self.lines.entry(days).or_default();
@@ -68,7 +72,7 @@ impl EarnedDiscounts {
 }
 
 /// Returns the discount earned on `lines` by the start of a day.
-pub(crate) fn earned_by(lines: &DiscountLines, day: i32) -> i128 {
+pub(crate) fn earned_by(lines: &DiscountsByAccrualPeriod, day: i32) -> i128 {
     let rational = |number: i128| BigRational::from_integer(BigInt::from(number));
     let mut exact = BigRational::zero();
     for ((from, to), discount) in lines {
@@ -83,7 +87,7 @@ pub(crate) fn earned_by(lines: &DiscountLines, day: i32) -> i128 {
     floor.to_i128().unwrap_or(0).saturating_add(i128::from(rounds_up))
 }
 
-impl Writer {
+impl FieldWriter {
     pub(crate) fn discounts(&mut self, discounts: &BTreeMap<AccountId, EarnedDiscounts>) {
         self.u32(u32::try_from(discounts.len()).unwrap_or(u32::MAX));
         for (holder, earned) in discounts {
@@ -100,13 +104,13 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     pub(crate) fn discounts(&mut self) -> Option<BTreeMap<AccountId, EarnedDiscounts>> {
         let mut discounts = BTreeMap::new();
         for _ in 0..self.u32()? {
             let holder = AccountId::new(self.u128()?);
             let (posted, due) = (self.u128()?.cast_signed(), self.u128()?.cast_signed());
-            let mut lines = DiscountLines::new();
+            let mut lines = DiscountsByAccrualPeriod::new();
             for _ in 0..self.u32()? {
                 lines.insert((self.i32()?, self.i32()?), self.u128()?.cast_signed());
             }

@@ -27,7 +27,7 @@ pub mod status;
 pub(crate) mod tables;
 pub mod view;
 
-use crate::bank_ids::ONES;
+use crate::bank_ids::LOW_64_BITS_MASK;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 pub use crate::transfer::{DUE_CODE, RECOURSE_CODE};
 
@@ -42,13 +42,13 @@ pub const DISCOUNT_INCOME_CODE: u16 = 9_056;
 /// Returns the bank's income account for bought receivables in a ledger. Every shard stores its own part of
 /// it.
 pub fn discount_income(ledger: LedgerCode) -> AccountId {
-    AccountId::new(ONES << 64 | u128::from(ledger.get()) << 8 | INCOME_ROLE)
+    AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(ledger.get()) << 8 | INCOME_ROLE)
 }
 
 /// Returns whether an account is a discount income account.
 pub fn is_discount_income(account: AccountId) -> bool {
     let id = account.get();
-    id >> 64 == ONES && id & 0xff == INCOME_ROLE
+    id >> 64 == LOW_64_BITS_MASK && id & 0xff == INCOME_ROLE
 }
 
 /// A role number that no control account of a deposit or loan product uses.

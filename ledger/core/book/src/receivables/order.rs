@@ -1,6 +1,6 @@
 //! Commands for receivables, and their log encoding.
 
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
@@ -143,13 +143,13 @@ impl ReceivableAction {
 }
 
 // The tags of the actions in the log.
-const CONFIRM: u8 = 1;
-const PASS: u8 = 2;
-const SELL: u8 = 3;
-const SETTLE: u8 = 4;
+const TAG_CONFIRM_CLAIM: u8 = 1;
+const TAG_ASSIGN_CLAIM: u8 = 2;
+const TAG_SELL_CLAIM: u8 = 3;
+const TAG_SETTLE_ASSIGNMENT: u8 = 4;
 const CONFIRM_WITH_TERMS: u8 = 5;
 
-impl Writer {
+impl FieldWriter {
     fn assignment(&mut self, assignment: &Passing) {
         self.u128(assignment.id);
         self.u128(assignment.from.get());
@@ -164,7 +164,7 @@ impl Writer {
         match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
                 let has_terms = *late != LateTerms::default();
-                self.u8(if has_terms { CONFIRM_WITH_TERMS } else { CONFIRM });
+                self.u8(if has_terms { CONFIRM_WITH_TERMS } else { TAG_CONFIRM_CLAIM });
                 self.u128(supplier.get());
                 self.amount(*amount);
                 self.day(*due_on);
@@ -175,16 +175,16 @@ impl Writer {
                 }
             }
             ReceivableAction::Pass(assignment) => {
-                self.u8(PASS);
+                self.u8(TAG_ASSIGN_CLAIM);
                 self.assignment(assignment);
             }
             ReceivableAction::Sell { passing: assignment, price } => {
-                self.u8(SELL);
+                self.u8(TAG_SELL_CLAIM);
                 self.assignment(assignment);
                 self.amount(*price);
             }
             ReceivableAction::Settle { id, is_paid } => {
-                self.u8(SETTLE);
+                self.u8(TAG_SETTLE_ASSIGNMENT);
                 self.u128(*id);
                 self.flag(*is_paid);
             }
@@ -192,7 +192,7 @@ impl Writer {
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     fn assignment(&mut self) -> Option<Passing> {
         Some(Passing {
             id: self.u128()?,
@@ -207,20 +207,20 @@ impl Reader<'_> {
     pub(crate) fn receivable(&mut self) -> Option<ReceivableOrder> {
         let receivable_id = self.u128()?;
         let action = match self.u8()? {
-            kind @ (CONFIRM | CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
+            kind @ (TAG_CONFIRM_CLAIM | CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
                 supplier: AccountId::new(self.u128()?),
                 amount: self.amount()?,
                 due_on: self.day()?,
                 is_elsewhere: self.flag()?,
-                late: if kind == CONFIRM {
+                late: if kind == TAG_CONFIRM_CLAIM {
                     LateTerms::default()
                 } else {
                     LateTerms { penalty_rate: self.u32()?, product_id: self.u128()? }
                 },
             },
-            PASS => ReceivableAction::Pass(self.assignment()?),
-            SELL => ReceivableAction::Sell { passing: self.assignment()?, price: self.amount()? },
-            SETTLE => ReceivableAction::Settle { id: self.u128()?, is_paid: self.flag()? },
+            TAG_ASSIGN_CLAIM => ReceivableAction::Pass(self.assignment()?),
+            TAG_SELL_CLAIM => ReceivableAction::Sell { passing: self.assignment()?, price: self.amount()? },
+            TAG_SETTLE_ASSIGNMENT => ReceivableAction::Settle { id: self.u128()?, is_paid: self.flag()? },
             _ => return None,
         };
         Some(ReceivableOrder { receivable_id, act: action })

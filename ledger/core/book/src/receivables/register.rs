@@ -7,12 +7,13 @@
 use super::back_links::BackLinks;
 use super::discounts::EarnedDiscounts;
 use super::tables::{
-    Assignment, Assignments, BOUGHT_BY_BANK, BY_ACCOUNT, BY_ID, CANCELS_DISCOUNT, Claim, Claims, FAILED,
-    Guarantor, Guarantors, IN_FLIGHT, NEVER, Part, Parts,
+    Assignment, Assignments, BOUGHT_BY_BANK, Claim, ClaimPart, ClaimPartTable, Claims, FLAG_CANCELS_DISCOUNT,
+    FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, INDEX_BY_ACCOUNT, INDEX_BY_ID, LiableAssignor,
+    LiableAssignorTable, NO_WAKE_DAY,
 };
 use crate::behaviour::Behaviour;
-use crate::codec::{Reader, Writer};
-use crate::pages::{PageCopy, Tiered};
+use crate::codec::{FieldReader, FieldWriter};
+use crate::pages::{AnyTieredTable, PageCopy};
 use crate::quantity::AccountId;
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
@@ -25,9 +26,9 @@ use zerocopy::IntoBytes;
 #[derive(Default)]
 pub struct Receivables {
     pub(super) claims: Claims,
-    parts: Parts,
+    parts: ClaimPartTable,
     pub(super) assignments: Assignments,
-    guarantors: Guarantors,
+    guarantors: LiableAssignorTable,
     /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
     free: u32,
     pub(super) by_id: BTreeMap<u128, u32>,
@@ -49,20 +50,20 @@ pub struct Receivables {
 pub(crate) struct ReceivableTables {
     pub(crate) bytes: Vec<u8>,
     pub(crate) claims: Claims,
-    pub(crate) parts: Parts,
+    pub(crate) parts: ClaimPartTable,
     pub(crate) assignments: Assignments,
-    pub(crate) guarantors: Guarantors,
+    pub(crate) guarantors: LiableAssignorTable,
 }
 
 impl ReceivableTables {
-    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 2] {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 2] {
         [(Table::Claims, &mut self.claims), (Table::Handovers, &mut self.assignments)]
     }
 }
 
 /// A filter that selects among a holder's parts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct PartFilter {
+pub(crate) struct ClaimPartFilter {
     pub(crate) holder: AccountId,
     /// Selects only the parts with this guarantor, or all parts if `None`.
     pub(crate) guarantor: Option<u32>,
@@ -88,7 +89,7 @@ impl Receivables {
     }
 
     pub(crate) fn find(&self, id: u128) -> Option<u32> {
-        self.by_id.get(&id).copied().or_else(|| stored_slots(self.claims.ids[BY_ID].find(id)).max())
+        self.by_id.get(&id).copied().or_else(|| stored_slots(self.claims.ids[INDEX_BY_ID].find(id)).max())
     }
 
     /// Returns the debtor of a claim, even if another shard serves the debtor's account.
@@ -107,7 +108,7 @@ impl Receivables {
 
     pub(crate) fn find_assignment(&self, id: u128) -> Option<(u32, Assignment)> {
         let recent = self.assignments_by_id.get(&id).copied();
-        let index = recent.or_else(|| stored_slots(self.assignments.ids[BY_ID].find(id)).max())?;
+        let index = recent.or_else(|| stored_slots(self.assignments.ids[INDEX_BY_ID].find(id)).max())?;
         Some((index, *self.assignment(index)))
     }
 
@@ -141,14 +142,15 @@ impl Receivables {
         if let Some(existing) = self.guarantor_indices.get(&(account, before)) {
             return *existing;
         }
-        let number = to_u32(self.guarantors.push(Guarantor { account, previous: before, reserved: [0; 3] }))
-            .saturating_add(1);
+        let number =
+            to_u32(self.guarantors.push(LiableAssignor { account, previous: before, reserved: [0; 3] }))
+                .saturating_add(1);
         self.guarantor_indices.insert((account, before), number);
         number
     }
 
     /// Returns the parts of a claim, oldest first.
-    pub(crate) fn parts_of(&self, index: u32) -> impl Iterator<Item = &Part> + '_ {
+    pub(crate) fn parts_of(&self, index: u32) -> impl Iterator<Item = &ClaimPart> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.parts.get(to_usize(position)));
         core::iter::successors(of(self.claim(index).first_part), move |part| of(part.next))
     }
@@ -163,7 +165,7 @@ impl Receivables {
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + use<> {
         let recent = self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index);
         let all: BTreeSet<u32> =
-            stored_slots(self.claims.ids[BY_ACCOUNT].find(account.get())).chain(recent).collect();
+            stored_slots(self.claims.ids[INDEX_BY_ACCOUNT].find(account.get())).chain(recent).collect();
         all.into_iter()
     }
 
@@ -179,7 +181,7 @@ impl Receivables {
             self.by_id.insert(id, index);
             self.by_account.insert((debtor, index));
         }
-        if wakes_on != NEVER {
+        if wakes_on != NO_WAKE_DAY {
             self.wakes.insert((wakes_on, index));
         }
     }
@@ -200,7 +202,7 @@ impl Receivables {
 
     fn index_assignment(&mut self, index: u32) {
         let assignment = *self.assignment(index);
-        if assignment.has(IN_FLIGHT) {
+        if assignment.has(FLAG_PAYMENT_IN_FLIGHT) {
             self.in_flight.insert(index);
         }
         if to_usize(index) < self.assignments.indexed {
@@ -222,7 +224,7 @@ impl Receivables {
 
     /// Marks the payment for a part as delivered after it was considered rejected.
     pub(crate) fn mark_delivered_late(&mut self, index: u32) {
-        self.assignments.get_mut(to_usize(index)).state &= !FAILED;
+        self.assignments.get_mut(to_usize(index)).state &= !FLAG_PAYMENT_REJECTED;
     }
 
     /// Marks a part as bought by the bank, so that the discount is income.
@@ -232,16 +234,16 @@ impl Receivables {
 
     /// Marks an assignment as the reversal of a sale to the bank.
     pub(crate) fn mark_cancels_discount(&mut self, index: u32) {
-        self.assignments.get_mut(to_usize(index)).state |= CANCELS_DISCOUNT;
+        self.assignments.get_mut(to_usize(index)).state |= FLAG_CANCELS_DISCOUNT;
     }
 
     /// Records that a cross-shard payment was delivered or rejected.
     pub(crate) fn complete_payment(&mut self, index: u32, is_paid: bool) {
         self.in_flight.remove(&index);
         let assignment = self.assignments.get_mut(to_usize(index));
-        assignment.state &= !IN_FLIGHT;
+        assignment.state &= !FLAG_PAYMENT_IN_FLIGHT;
         if !is_paid {
-            assignment.state |= FAILED;
+            assignment.state |= FLAG_PAYMENT_REJECTED;
         }
     }
 
@@ -270,7 +272,12 @@ impl Receivables {
     }
 
     /// Removes an amount from the matching parts, oldest first. Returns the amount taken for each guarantor.
-    pub(crate) fn take(&mut self, index: u32, filter: PartFilter, amount: u128) -> Vec<(u32, u128)> {
+    pub(crate) fn remove_from_oldest_parts(
+        &mut self,
+        index: u32,
+        filter: ClaimPartFilter,
+        amount: u128,
+    ) -> Vec<(u32, u128)> {
         let (mut remaining, mut taken) = (amount, Vec::new());
         for position in self.part_indices(index, filter.holder).to_vec() {
             let part = *self.parts.get(to_usize(position));
@@ -294,7 +301,7 @@ impl Receivables {
 
     /// Removes a part from its claim's list.
     fn unlink(&mut self, index: u32, position: u32) {
-        let Part { next, holder, .. } = *self.parts.get(to_usize(position));
+        let ClaimPart { next, holder, .. } = *self.parts.get(to_usize(position));
         let before = self.back_links.remove(index, position, next);
         match before.checked_sub(1) {
             Some(before) => self.parts.get_mut(to_usize(before)).next = next,
@@ -306,7 +313,7 @@ impl Receivables {
                 self.by_holder.remove(&(index, holder));
             }
         }
-        *self.parts.get_mut(to_usize(position)) = Part { next: self.free, ..Part::default() };
+        *self.parts.get_mut(to_usize(position)) = ClaimPart { next: self.free, ..ClaimPart::default() };
         self.free = position.saturating_add(1);
         let claim = self.claims.get_mut(to_usize(index));
         claim.parts = claim.parts.saturating_sub(1);
@@ -319,7 +326,7 @@ impl Receivables {
         (holder, guarantor, reserved_for): (AccountId, u32, u32),
         amount: u128,
     ) {
-        let is_same = |part: &Part| (part.guarantor, part.reserved_for) == (guarantor, reserved_for);
+        let is_same = |part: &ClaimPart| (part.guarantor, part.reserved_for) == (guarantor, reserved_for);
         let existing = self
             .part_indices(index, holder)
             .iter()
@@ -329,7 +336,7 @@ impl Receivables {
             part.amount = part.amount.saturating_add(amount);
             return;
         }
-        let part = Part { holder, amount, guarantor, next: 0, reserved_for, reserved: 0 };
+        let part = ClaimPart { holder, amount, guarantor, next: 0, reserved_for, reserved: 0 };
         let position = if let Some(free) = self.free.checked_sub(1) {
             let position = self.parts.get_mut(to_usize(free));
             self.free = position.next;
@@ -355,7 +362,7 @@ impl Receivables {
     }
 
     /// Records a payment by the debtor.
-    pub(crate) fn pay(&mut self, index: u32, amount: u128) {
+    pub(crate) fn record_debtor_payment(&mut self, index: u32, amount: u128) {
         let claim = self.claims.get_mut(to_usize(index));
         claim.outstanding = claim.outstanding.saturating_sub(amount);
     }
@@ -373,9 +380,9 @@ impl Receivables {
     pub(crate) fn wake_on(&mut self, index: u32, on: Option<Day>) {
         let before = self.claim(index).wakes_on;
         self.wakes.remove(&(before, index));
-        let on = on.map_or(NEVER, Day::number);
+        let on = on.map_or(NO_WAKE_DAY, Day::number);
         self.claims.get_mut(to_usize(index)).wakes_on = on;
-        if on != NEVER {
+        if on != NO_WAKE_DAY {
             self.wakes.insert((on, index));
         }
     }
@@ -423,7 +430,7 @@ impl Receivables {
 
     /// Serializes the table lengths. Empty for a book without receivables.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         if !self.claims.is_empty() {
             let lengths =
                 [self.claims.len(), self.parts.len(), self.assignments.len(), self.guarantors.len()]
@@ -448,7 +455,7 @@ impl Receivables {
     fn read(tables: ReceivableTables) -> Option<Self> {
         let ReceivableTables { bytes, claims, parts, assignments, guarantors } = tables;
         let mut receivables = Self { claims, parts, assignments, guarantors, ..Self::default() };
-        let mut reader = Reader::new(&bytes);
+        let mut reader = FieldReader::new(&bytes);
         let mut lengths = [0_u32; 5];
         if !reader.is_at_end() {
             for length in &mut lengths {
@@ -540,9 +547,9 @@ impl Receivables {
             return;
         }
         sink(&self.to_bytes());
-        self.claims.feed(first_hashed_page(behaviour), sink);
+        self.claims.visit_content_bytes(first_hashed_page(behaviour), sink);
         self.parts.iter().for_each(|record| sink(record.as_bytes()));
-        self.assignments.feed(first_hashed_page(behaviour), sink);
+        self.assignments.visit_content_bytes(first_hashed_page(behaviour), sink);
         self.guarantors.iter().for_each(|record| sink(record.as_bytes()));
     }
 }
@@ -566,7 +573,7 @@ mod tests {
                 id,
                 amount: 1_000,
                 outstanding: 1_000,
-                wakes_on: NEVER,
+                wakes_on: NO_WAKE_DAY,
                 ..Claim::default()
             });
             receivables.add_part(index, (holders[0], 0, 0), 1_000);
@@ -581,9 +588,11 @@ mod tests {
             let held = receivables.held_by(index, from);
             let amount = u128::from(random(400)).min(held);
             let guarantor = if random(2) == 0 { receivables.intern_guarantor(from, 0) } else { 0 };
-            for (_, portion) in
-                receivables.take(index, PartFilter { holder: from, guarantor: None, reserved_for: 0 }, amount)
-            {
+            for (_, portion) in receivables.remove_from_oldest_parts(
+                index,
+                ClaimPartFilter { holder: from, guarantor: None, reserved_for: 0 },
+                amount,
+            ) {
                 receivables.add_part(index, (to, guarantor, 0), portion);
             }
             for holder in holders {

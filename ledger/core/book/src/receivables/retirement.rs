@@ -7,8 +7,8 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::register::{Receivables, to_u32, to_usize};
-use super::tables::{Assignment, BY_ACCOUNT, BY_ID, Claim, IN_FLIGHT, NEVER};
-use crate::pages::{Tiered, per_page};
+use super::tables::{Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, INDEX_BY_ACCOUNT, INDEX_BY_ID, NO_WAKE_DAY};
+use crate::pages::{AnyTieredTable, per_page};
 use crate::quantity::AccountId;
 use crate::tables::Table;
 use fen_terms::Day;
@@ -17,7 +17,7 @@ use fen_terms::Day;
 const PAGES_PER_INDEX_STEP: usize = 16;
 
 impl Receivables {
-    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 2] {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 2] {
         [(Table::Claims, &mut self.claims), (Table::Handovers, &mut self.assignments)]
     }
 
@@ -47,9 +47,9 @@ impl Receivables {
         }
         accounts.retain(|entry| self.by_account.remove(entry));
         let entry = |(account, claim): (AccountId, u32)| (account.get(), u64::from(claim));
-        self.claims.ids[BY_ACCOUNT].insert(accounts.into_iter().map(entry).collect());
-        self.claims.ids[BY_ID].insert(claim_ids);
-        self.assignments.ids[BY_ID].insert(assignment_ids);
+        self.claims.ids[INDEX_BY_ACCOUNT].insert(accounts.into_iter().map(entry).collect());
+        self.claims.ids[INDEX_BY_ID].insert(claim_ids);
+        self.assignments.ids[INDEX_BY_ID].insert(assignment_ids);
         (self.claims.indexed, self.assignments.indexed) = (confirmed, end);
         true
     }
@@ -59,10 +59,10 @@ impl Receivables {
     pub(crate) fn retire_claims(&mut self, from: usize) -> Option<usize> {
         let page = self.claims.next_resident_page(from, self.claims.indexed)?;
         let can_retire = |_: usize, claim: &Claim| {
-            (claim.outstanding, claim.first_part, claim.wakes_on) == (0, 0, NEVER)
+            (claim.outstanding, claim.first_part, claim.wakes_on) == (0, 0, NO_WAKE_DAY)
                 && to_usize(claim.last_assignment) <= self.assignments.indexed
         };
-        let slots = self.claims.select(page, &can_retire);
+        let slots = self.claims.select_cold_slots(page, &can_retire);
         self.claims.evict(&slots);
         Some(page + 1)
     }
@@ -71,9 +71,9 @@ impl Receivables {
     pub(crate) fn retire_assignments(&mut self, from: usize) -> Option<usize> {
         let page = self.assignments.next_resident_page(from, self.assignments.indexed)?;
         let can_retire = |_: usize, assignment: &Assignment| {
-            !assignment.has(IN_FLIGHT) && !self.claims.is_resident(to_usize(assignment.claim))
+            !assignment.has(FLAG_PAYMENT_IN_FLIGHT) && !self.claims.is_resident(to_usize(assignment.claim))
         };
-        let slots = self.assignments.select(page, &can_retire);
+        let slots = self.assignments.select_cold_slots(page, &can_retire);
         self.assignments.evict(&slots);
         Some(page + 1)
     }

@@ -3,7 +3,7 @@
 
 use super::order::Passing;
 use super::register::Receivables;
-use super::tables::{Assignment, FAILED, Hand, IN_FLIGHT};
+use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand};
 use crate::quantity::{Amount, TransferId};
 use crate::reversal::attempts_before;
 
@@ -12,7 +12,7 @@ impl Receivables {
     /// attempts that were rejected.
     pub(crate) fn reversed_sale(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
         let is_opposite = |sale: &Assignment| {
-            let is_done = !sale.has(FAILED) && !sale.has(IN_FLIGHT);
+            let is_done = !sale.has(FLAG_PAYMENT_REJECTED) && !sale.has(FLAG_PAYMENT_IN_FLIGHT);
             let is_same = (sale.amount, sale.price) == (reversal.amount, reversal.price);
             sale.kind() == Some(Hand::Sold)
                 && is_done

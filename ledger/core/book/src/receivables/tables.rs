@@ -7,24 +7,24 @@ use fen_terms::named;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The wake date of a claim with nothing to pay at any day-end.
-pub(crate) const NEVER: i32 = i32::MAX;
+pub(crate) const NO_WAKE_DAY: i32 = i32::MAX;
 
 /// The stored indexes of claims. Assignments have only the first.
-pub(super) const BY_ID: usize = 0;
-pub(super) const BY_ACCOUNT: usize = 1;
+pub(super) const INDEX_BY_ID: usize = 0;
+pub(super) const INDEX_BY_ACCOUNT: usize = 1;
 
 /// The assignor is liable for the part.
-pub(crate) const WITH_RECOURSE: u16 = 1;
+pub(crate) const FLAG_WITH_RECOURSE: u16 = 1;
 /// The assignment's payment is in flight to another shard.
-pub(crate) const IN_FLIGHT: u16 = 2;
+pub(crate) const FLAG_PAYMENT_IN_FLIGHT: u16 = 2;
 /// The assignment's payment was rejected, so nothing was assigned.
-pub(crate) const FAILED: u16 = 4;
+pub(crate) const FLAG_PAYMENT_REJECTED: u16 = 4;
 /// The bank bought the part. The discount is income over the part's remaining term.
 pub(crate) const BOUGHT_BY_BANK: u16 = 8;
 /// The cross-shard payment carries the assignment's day as its value date.
-pub(crate) const VALUE_DATED: u16 = 16;
+pub(crate) const FLAG_VALUE_DATED: u16 = 16;
 /// The assignment reverses a sale to the bank, and cancels that sale's discount.
-pub(crate) const CANCELS_DISCOUNT: u16 = 32;
+pub(crate) const FLAG_CANCELS_DISCOUNT: u16 = 32;
 
 named! {
     /// The way in which a part changed holders.
@@ -93,7 +93,7 @@ impl Claim {
 /// One account's share of a claim.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct Part {
+pub(crate) struct ClaimPart {
     pub(crate) holder: AccountId,
     pub(crate) amount: u128,
     /// The index, plus one, of the part's guarantor.
@@ -120,7 +120,7 @@ pub(crate) struct Assignment {
     pub(crate) next: u32,
     pub(crate) on: i32,
     pub(crate) kind: u16,
-    /// [`WITH_RECOURSE`], [`IN_FLIGHT`], [`FAILED`], [`BOUGHT_BY_BANK`], [`VALUE_DATED`], [`CANCELS_DISCOUNT`].
+    /// [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`], [`BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
     pub(crate) state: u16,
 }
 
@@ -137,7 +137,7 @@ impl Assignment {
 /// An assignor who is liable for the parts that they assigned, linked to the previous guarantor.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct Guarantor {
+pub(crate) struct LiableAssignor {
     pub(crate) account: AccountId,
     /// The index, plus one, of the previous guarantor.
     pub(crate) previous: u32,
@@ -147,8 +147,8 @@ pub(crate) struct Guarantor {
 /// Claims in order of confirmation.
 pub(crate) type Claims = TieredTable<Claim, { per_page::<Claim>() }>;
 /// Parts, including free slots.
-pub(crate) type Parts = PagedTable<Part, { per_page::<Part>() }>;
+pub(crate) type ClaimPartTable = PagedTable<ClaimPart, { per_page::<ClaimPart>() }>;
 /// Assignments in chronological order.
 pub(crate) type Assignments = TieredTable<Assignment, { per_page::<Assignment>() }>;
 /// Guarantors.
-pub(crate) type Guarantors = PagedTable<Guarantor, { per_page::<Guarantor>() }>;
+pub(crate) type LiableAssignorTable = PagedTable<LiableAssignor, { per_page::<LiableAssignor>() }>;

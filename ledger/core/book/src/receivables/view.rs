@@ -2,7 +2,7 @@
 
 use super::order::LateTerms;
 use super::register::day;
-use super::tables::{Assignment, FAILED, Hand, IN_FLIGHT, WITH_RECOURSE};
+use super::tables::{Assignment, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand};
 use crate::loan::classes::Class;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_terms::Day;
@@ -85,9 +85,9 @@ pub(crate) fn to_view(assignment: &Assignment) -> AssignmentView {
         amount: Amount::new(assignment.amount),
         price: Amount::new(assignment.price),
         on: day(assignment.on),
-        with_recourse: assignment.has(WITH_RECOURSE),
-        is_under_way: assignment.has(IN_FLIGHT),
-        has_failed: assignment.has(FAILED),
+        with_recourse: assignment.has(FLAG_WITH_RECOURSE),
+        is_under_way: assignment.has(FLAG_PAYMENT_IN_FLIGHT),
+        has_failed: assignment.has(FLAG_PAYMENT_REJECTED),
     }
 }
 

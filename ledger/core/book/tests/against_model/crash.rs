@@ -2,7 +2,7 @@
 //! continue. After a simulated crash, the last complete checkpoint plus the subsequent log must reproduce the
 //! book.
 
-use super::pair::Sealed;
+use super::pair::SealedChunks;
 use fen_book::snapshot::{Header, Restore, Table, TablePage};
 use fen_book::{
     Account, AccountOpening, Behaviour, Book, ChainEnd, Command, LimitChange, Reply, Timestamp, Transfer,
@@ -77,14 +77,14 @@ struct PartialCheckpoint {
 
 /// The state that survives a crash.
 #[derive(Default)]
-pub(crate) struct Disk {
+pub(crate) struct SimulatedDisk {
     checkpoint: Checkpoint,
     in_progress: Option<PartialCheckpoint>,
     /// The commands since the checkpoint started, with their replies.
     log: Vec<(LoggedCommand, Timestamp, Reply)>,
 }
 
-impl Disk {
+impl SimulatedDisk {
     pub(crate) fn append(&mut self, command: &Command<'_>, timestamp: Timestamp, reply: &Reply) {
         self.log.push((LoggedCommand::of(command), timestamp, reply.clone()));
     }
@@ -119,7 +119,7 @@ impl Disk {
 
     /// Recovers the book from the last complete checkpoint and replays the log, asserting identical replies.
     /// The checkpoint does not know chunks that were sealed after it started; the replay fills them again.
-    pub(crate) fn recover(&mut self, sealed: &mut Sealed) -> Book {
+    pub(crate) fn recover(&mut self, sealed: &mut SealedChunks) -> Book {
         self.in_progress = None;
         sealed.truncate(self.checkpoint.header.chunk);
         let mut restore =

@@ -13,14 +13,14 @@ use fen_model::Model;
 /// An action in a sequence. The accounts are 0 (may not be overdrawn), 1 (no limit) and 2 (may not be
 /// overpaid). A pending transfer is identified by the position of its command in the sequence.
 #[derive(Clone, Copy, Debug)]
-enum Action {
-    Pay(usize, usize, Size),
-    Reserve(usize, usize, Size),
+enum SequenceStep {
+    Pay(usize, usize, AmountSize),
+    Reserve(usize, usize, AmountSize),
     ReserveWithTimeout(usize, usize),
     Close(usize, usize),
     Sweep(usize, usize),
     Fill(usize, usize),
-    Post(usize, Size),
+    Post(usize, AmountSize),
     Void(usize),
     /// A chain of two legs, where the second depends on the first.
     Chain(usize, usize, usize),
@@ -30,16 +30,16 @@ enum Action {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Size {
+enum AmountSize {
     Zero,
     One,
     Max,
 }
 
-use Action::{Chain, Close, Fill, Pay, Post, Reserve, ReserveWithTimeout, Retry, Sweep, Void, Wait};
-use Size::{Max, One, Zero};
+use AmountSize::{Max, One, Zero};
+use SequenceStep::{Chain, Close, Fill, Pay, Post, Reserve, ReserveWithTimeout, Retry, Sweep, Void, Wait};
 
-const SMALL_ALPHABET: &[Action] = &[
+const SMALL_ACTION_SET: &[SequenceStep] = &[
     Pay(1, 0, One),
     Pay(0, 1, One),
     Pay(1, 0, Max),
@@ -56,7 +56,7 @@ const SMALL_ALPHABET: &[Action] = &[
     Wait,
 ];
 
-const LARGE_ALPHABET: &[Action] = &[
+const LARGE_ACTION_SET: &[SequenceStep] = &[
     Pay(1, 0, Zero),
     Pay(1, 0, One),
     Pay(1, 0, Max),
@@ -119,13 +119,13 @@ impl Scenario {
 
     /// Returns the id of the transfer created at this position. The second leg of a chain uses the id plus
     /// 100.
-    fn transfer(&self, position: usize) -> TransferId {
+    fn transfer_id_at(&self, position: usize) -> TransferId {
         TransferId::new(self.first_id + 10 + position as u128)
     }
 
-    fn movement(&self, position: usize, debit: usize, credit: usize, size: Size) -> Transfer {
+    fn movement(&self, position: usize, debit: usize, credit: usize, size: AmountSize) -> Transfer {
         Transfer {
-            id: self.transfer(position),
+            id: self.transfer_id_at(position),
             debit_account_id: self.account(debit),
             credit_account_id: self.account(credit),
             amount: amount(size),
@@ -140,7 +140,7 @@ impl Scenario {
         position: usize,
         debit: usize,
         credit: usize,
-        size: Size,
+        size: AmountSize,
         extra_flags: TransferFlags,
     ) -> Transfer {
         let flags = TransferFlags::PENDING.with(extra_flags);
@@ -154,11 +154,11 @@ impl Scenario {
         flags: TransferFlags,
         amount: Amount,
     ) -> Transfer {
-        let pending_id = self.transfer(pending);
-        Transfer { id: self.transfer(position), pending_id, flags, amount, ..Transfer::default() }
+        let pending_id = self.transfer_id_at(pending);
+        Transfer { id: self.transfer_id_at(position), pending_id, flags, amount, ..Transfer::default() }
     }
 
-    fn events(&self, position: usize, action: Action) -> Vec<Transfer> {
+    fn events(&self, position: usize, action: SequenceStep) -> Vec<Transfer> {
         let all = |movement: Transfer, flags| Transfer { flags, amount: Amount::MAX, ..movement };
         match action {
             Pay(debit, credit, size) => vec![self.movement(position, debit, credit, size)],
@@ -206,7 +206,7 @@ impl Scenario {
     }
 }
 
-fn amount(size: Size) -> Amount {
+fn amount(size: AmountSize) -> Amount {
     match size {
         Zero => Amount::ZERO,
         One => Amount::new(1),
@@ -230,7 +230,7 @@ impl Harness {
     }
 
     /// Runs one sequence, comparing book and model after every command.
-    fn run(&mut self, actions: &[Action]) {
+    fn run(&mut self, actions: &[SequenceStep]) {
         self.count += 1;
         let mut scenario = Scenario { model: Model::new(), first_id: self.count << 16, last: Vec::new() };
         let kinds = [
@@ -278,10 +278,10 @@ impl Harness {
     }
 
     /// Runs every sequence of exactly `length` actions.
-    fn every_sequence(&mut self, alphabet: &[Action], length: usize) {
+    fn every_sequence(&mut self, alphabet: &[SequenceStep], length: usize) {
         let mut indexes = vec![0; length];
         loop {
-            let actions: Vec<Action> = indexes.iter().map(|position| alphabet[*position]).collect();
+            let actions: Vec<SequenceStep> = indexes.iter().map(|position| alphabet[*position]).collect();
             let guard = SequenceGuard(&actions);
             self.run(&actions);
             drop(guard);
@@ -295,7 +295,7 @@ impl Harness {
 }
 
 /// Prints the current sequence if the test panics.
-struct SequenceGuard<'a>(&'a [Action]);
+struct SequenceGuard<'a>(&'a [SequenceStep]);
 
 impl Drop for SequenceGuard<'_> {
     fn drop(&mut self) {
@@ -307,13 +307,13 @@ impl Drop for SequenceGuard<'_> {
 
 #[test]
 fn all_length_four_sequences_of_the_small_alphabet() {
-    Harness::new().every_sequence(SMALL_ALPHABET, 4);
+    Harness::new().every_sequence(SMALL_ACTION_SET, 4);
 }
 
 #[test]
 fn all_sequences_up_to_length_three_of_the_large_alphabet() {
     let mut harness = Harness::new();
     for length in 1..=3 {
-        harness.every_sequence(LARGE_ALPHABET, length);
+        harness.every_sequence(LARGE_ACTION_SET, length);
     }
 }

@@ -1,6 +1,6 @@
 //! A book and a model that receive the same commands and must agree after each.
 
-use super::crash::Disk;
+use super::crash::SimulatedDisk;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Book, Chunk, Command, Named, Prefetch,
     QueryFilter, Reply, Timestamp, Transfer, TransferFlags, TransferId,
@@ -10,23 +10,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A book paired with its model. See the module documentation.
-pub(crate) struct Pair {
+pub(crate) struct BookAndModel {
     pub(crate) book: Book,
     pub(crate) model: Model,
     pub(crate) clock: Timestamp,
-    pub(crate) sealed: Sealed,
-    pub(crate) disk: Disk,
+    pub(crate) sealed: SealedChunks,
+    pub(crate) disk: SimulatedDisk,
 }
 
 /// The chunks evicted from the book, and the indexes that storage maintains over them.
 #[derive(Default)]
-pub(crate) struct Sealed {
+pub(crate) struct SealedChunks {
     pub(crate) chunks: Vec<Arc<Chunk>>,
     records: BTreeMap<TransferId, Transfer>,
     resolutions: BTreeMap<TransferId, Transfer>,
 }
 
-impl Sealed {
+impl SealedChunks {
     fn add(&mut self, chunk: Arc<Chunk>) {
         for record in &chunk.records {
             if !record.id.is_zero() {
@@ -72,14 +72,14 @@ impl Sealed {
     }
 }
 
-impl Pair {
+impl BookAndModel {
     pub(crate) fn new(start: u64) -> Self {
         Self {
             book: Book::new(),
             model: Model::new(),
             clock: Timestamp::new(start),
-            sealed: Sealed::default(),
-            disk: Disk::default(),
+            sealed: SealedChunks::default(),
+            disk: SimulatedDisk::default(),
         }
     }
 

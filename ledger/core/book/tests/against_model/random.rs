@@ -1,7 +1,7 @@
 //! Seeded random commands, biased to collide: few accounts, few ids, retries, chains, timeouts at nanosecond
 //! boundaries, and imports at and around used timestamps.
 
-use super::pair::Pair;
+use super::pair::BookAndModel;
 use super::products::{BANK_RESERVED_ID, BANK_SENTINEL, widen_id};
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, Code,
@@ -11,7 +11,7 @@ use fen_book::{
 use std::collections::BTreeMap;
 
 const SECOND: u64 = 1_000_000_000;
-const START: u64 = 1_000_000 * SECOND;
+const START_TIMESTAMP_NS: u64 = 1_000_000 * SECOND;
 
 /// A xorshift generator. The same seed produces the same scenario on every machine.
 pub(crate) struct Rng(u64);
@@ -45,7 +45,7 @@ impl Rng {
 }
 
 /// The number of accounts in a scenario.
-const ACCOUNTS: u64 = 6;
+const ACCOUNT_COUNT: u64 = 6;
 
 /// Returns the initial accounts of a scenario: all but two, most of them without a limit.
 fn first_accounts(rng: &mut Rng) -> Vec<Account> {
@@ -63,12 +63,12 @@ fn first_accounts(rng: &mut Rng) -> Vec<Account> {
         flags: rng.choose(&kinds),
         ..Account::default()
     };
-    (1..ACCOUNTS - 1).map(account).collect()
+    (1..ACCOUNT_COUNT - 1).map(account).collect()
 }
 
 /// One scenario: a book and model pair, and earlier values to collide with.
 pub(crate) struct Scenario {
-    pub(crate) pair: Pair,
+    pub(crate) pair: BookAndModel,
     pub(crate) rng: Rng,
     /// The start of the slowly advancing window from which ids are chosen.
     first_id: u64,
@@ -85,7 +85,7 @@ pub(crate) struct Scenario {
 impl Scenario {
     pub(crate) fn new(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
-        let mut pair = Pair::new(START + rng.below(1_000));
+        let mut pair = BookAndModel::new(START_TIMESTAMP_NS + rng.below(1_000));
         if seed % 2 == 1 {
             pair.apply(&Command::Behave(&Behaviour::NEWEST));
         }
@@ -104,7 +104,7 @@ impl Scenario {
     }
 
     pub(crate) fn account_ids() -> Vec<AccountId> {
-        let small = (0..=ACCOUNTS + 1).map(u128::from);
+        let small = (0..=ACCOUNT_COUNT + 1).map(u128::from);
         small.chain([BANK_RESERVED_ID]).map(AccountId::new).collect()
     }
 
@@ -118,7 +118,7 @@ impl Scenario {
             7 => self.reserve_in_chain(),
             8 => self.end_chains(),
             9 => self.put_product(),
-            _ => self.transfer(),
+            _ => self.send_random_transfers(),
         }
         self.pair.compare_accounts(&Self::account_ids());
     }
@@ -184,14 +184,14 @@ impl Scenario {
         if self.rng.once_in(60) {
             return self.rng.choose(&[
                 0,
-                ACCOUNTS + 1,
+                ACCOUNT_COUNT + 1,
                 BANK_SENTINEL,
                 BANK_SENTINEL,
                 BANK_SENTINEL,
                 u64::MAX,
             ]);
         }
-        let last = if self.rng.once_in(20) { ACCOUNTS } else { ACCOUNTS - 1 };
+        let last = if self.rng.once_in(20) { ACCOUNT_COUNT } else { ACCOUNT_COUNT - 1 };
         1 + self.rng.below(last)
     }
 
@@ -243,12 +243,12 @@ impl Scenario {
         self.pair.tick(nanoseconds);
     }
 
-    fn transfer(&mut self) {
+    fn send_random_transfers(&mut self) {
         let imported = self.rng.once_in(6);
         let count = 1 + self.rng.below(5);
         let mut events = Vec::new();
         for _ in 0..count {
-            let event = self.event(imported);
+            let event = self.random_transfer(imported);
             events.push(event);
         }
         if let Some(last) = events.last_mut().filter(|_| !self.rng.once_in(20)) {
@@ -384,12 +384,12 @@ impl Scenario {
         self.first_id += self.rng.below(5);
     }
 
-    fn event(&mut self, imported: bool) -> Transfer {
+    fn random_transfer(&mut self, imported: bool) -> Transfer {
         if !self.sent.is_empty() && self.rng.once_in(8) {
             return self.retry();
         }
         let imported = if self.rng.once_in(80) { !imported } else { imported };
-        let closing = self.closing();
+        let closing = self.random_closing_flags();
         let mut flags = self.rng.choose(&[
             TransferFlags::NONE,
             TransferFlags::NONE,
@@ -426,7 +426,7 @@ impl Scenario {
 
     /// Returns flags for a reservation that occasionally closes an account. Frequent closing would block
     /// everything else.
-    fn closing(&mut self) -> TransferFlags {
+    fn random_closing_flags(&mut self) -> TransferFlags {
         let side = self.rng.choose(&[TransferFlags::CLOSING_DEBIT, TransferFlags::CLOSING_CREDIT]);
         let closes = self.rng.once_in(3);
         if closes { TransferFlags::PENDING.with(side) } else { TransferFlags::PENDING }
@@ -513,7 +513,7 @@ impl Scenario {
         let ids: Vec<_> = (0..self.first_id + 12).map(|id| TransferId::new(id.into())).collect();
         self.pair.compare_transfers(&ids);
         for _ in 0..6 {
-            let filter = self.query();
+            let filter = self.random_query_filter();
             self.pair.compare_account_queries(&filter);
             self.pair.compare_transfer_queries(&filter);
         }
@@ -524,7 +524,7 @@ impl Scenario {
         }
     }
 
-    fn bound(&mut self) -> Timestamp {
+    fn random_timestamp_bound(&mut self) -> Timestamp {
         if self.timestamps.is_empty() || self.rng.once_in(2) {
             return Timestamp::ZERO;
         }
@@ -532,15 +532,15 @@ impl Scenario {
         if self.rng.once_in(20) { Timestamp::MAX } else { timestamp }
     }
 
-    fn query(&mut self) -> QueryFilter {
+    fn random_query_filter(&mut self) -> QueryFilter {
         QueryFilter {
             user_data_128: self.rng.choose(&[0, 0, 0, 1]),
             user_data_64: self.rng.choose(&[0, 0, 0, 1]),
             user_data_32: self.rng.choose(&[0, 0, 0, 1]),
             ledger: self.rng.choose(&[0, 156, 840]),
             code: self.rng.choose(&[0, 0, 1, 2]),
-            timestamp_min: self.bound(),
-            timestamp_max: self.bound(),
+            timestamp_min: self.random_timestamp_bound(),
+            timestamp_max: self.random_timestamp_bound(),
             limit: self.rng.choose(&[0, 1, 3, u32::MAX, u32::MAX]),
             reversed: self.rng.once_in(2),
         }
@@ -553,8 +553,8 @@ impl Scenario {
             user_data_64: self.rng.choose(&[0, 0, 0, 1]),
             user_data_32: self.rng.choose(&[0, 0, 0, 1]),
             code: self.rng.choose(&[0, 0, 1, 2]),
-            timestamp_min: self.bound(),
-            timestamp_max: self.bound(),
+            timestamp_min: self.random_timestamp_bound(),
+            timestamp_max: self.random_timestamp_bound(),
             limit: self.rng.choose(&[1, 3, u32::MAX, u32::MAX]),
             debits: !self.rng.once_in(4),
             credits: !self.rng.once_in(4),

@@ -12,7 +12,7 @@ const FILLER_IDS: u128 = 1 << 100;
 
 /// Fills the open chunk until `free_records` records remain free, using ids that the model does not need to
 /// know.
-fn fill(scenario: &mut Scenario, free_records: usize) {
+fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
     let pair = &mut scenario.pair;
     let in_chunk = pair.book.tail().open_chunk().records.len();
     let mut missing = (CHUNK_RECORDS - free_records).saturating_sub(in_chunk);
@@ -50,7 +50,7 @@ fn evicting_chunks_changes_no_reply() {
         let mut scenario = Scenario::new(seed);
         for _ in 0..4 {
             let free_records = 40 + usize::try_from(scenario.rng.below(20)).unwrap();
-            fill(&mut scenario, free_records);
+            fill_open_chunk(&mut scenario, free_records);
             for _ in 0..60 {
                 scenario.step();
                 scenario.checkpoint_or_crash(50);

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 
 /// The pages and header of the last checkpoint.
 #[derive(Default, PartialEq)]
-pub(crate) struct Pages {
+pub(crate) struct InMemoryCheckpoint {
     pages: BTreeMap<(u16, u32), Vec<u8>>,
     header: Header,
 }
 
-impl Pages {
+impl InMemoryCheckpoint {
     /// Takes an incremental checkpoint of the book.
     pub(crate) fn checkpoint(&mut self, book: &mut Book, pages_max: usize) {
         let frozen = book.freeze();

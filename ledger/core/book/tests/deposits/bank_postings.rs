@@ -14,9 +14,9 @@ use fen_deposits::{Compounding, PostingEvery};
 fn bank_postings_cannot_be_reversed_or_revalued() {
     let mut bank = Bank::new();
     bank.charges.monthly = Amount::new(500);
-    assert_eq!(bank.put(&terms(PostingEvery::Month, Compounding::None)), Status::Created);
+    assert_eq!(bank.put_product(&terms(PostingEvery::Month, Compounding::None)), Status::Created);
     assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
-    bank.pay(1_000_000);
+    bank.deposit_or_withdraw(1_000_000);
     bank.advance_to(day("2026-03-03"));
     let payable = deposit_control_account(5, DepositRole::InterestPayable);
     let before = [SAVINGS, payable].map(|account| bank.balance(account));
@@ -46,9 +46,9 @@ fn bank_postings_cannot_be_reversed_or_revalued() {
 fn closed_control_account_does_not_block_day_end() {
     for version in [Behaviour::FOURTH, Behaviour::NEWEST] {
         let mut bank = Bank::with_behaviour(version);
-        bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted));
+        bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted));
         bank.open(day("2026-01-01"), false);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         bank.advance_to(day("2026-01-03"));
         // 10,000.00 at 3.65 % earns 1.00 a day.
         let payable = deposit_control_account(5, DepositRole::InterestPayable);
@@ -81,9 +81,9 @@ fn closed_control_account_does_not_block_day_end() {
 fn reversed_interest_is_not_income() {
     for (version, expense, income) in [(Behaviour::NEWEST, -1_400, 0), (Behaviour::FOURTH, -2_800, 1_400)] {
         let mut bank = Bank::with_behaviour(version);
-        bank.put(&terms(PostingEvery::Month, Compounding::None));
+        bank.put_product(&terms(PostingEvery::Month, Compounding::None));
         bank.open(day("2026-02-01"), false);
-        bank.pay(1_000_000);
+        bank.deposit_or_withdraw(1_000_000);
         bank.advance_to(day("2026-03-01"));
         let (transfer_id, value_on) = (TransferId::new(bank.transfers), day("2026-02-15"));
         let action = AgreementAction::ValueTransfer { transfer_id, value_on, correction: None };

@@ -130,7 +130,7 @@ fn lifetime_balance_with_reversals(
 /// Runs a scenario on a book, closing at most `days_at_once` days per step, and then closes the account.
 fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day, days_at_once: i64) -> i128 {
     let mut bank = Bank::new();
-    assert_eq!(bank.put(terms), Status::Created);
+    assert_eq!(bank.put_product(terms), Status::Created);
     assert_eq!(bank.open(opened_on(), false), Status::Created);
     let mut today = opened_on();
     for (on, amount) in movements.iter().copied().chain([(closed_on, 0)]) {
@@ -139,7 +139,7 @@ fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day,
             bank.advance_to(today);
         }
         if amount != 0 {
-            bank.pay(amount);
+            bank.deposit_or_withdraw(amount);
         }
     }
     assert_eq!(bank.close(), Status::Created);
@@ -148,7 +148,7 @@ fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day,
 
 /// An action on a given day: a payment, a reversal, or a change of value date.
 #[derive(Clone, Copy, Debug)]
-enum Action {
+enum MovementAction {
     Pay(i128),
     Reverse(usize),
     Value { payment: usize, on: Day },
@@ -195,12 +195,12 @@ fn posted_before(terms: &DepositTerms, log: &MovementLog, through: Day) -> i128 
 /// as `fen deposit value` does, or left to the book. Returns the actual and expected balances.
 fn run_value_date_scenario(
     terms: &DepositTerms,
-    actions: &[(Day, Action)],
+    actions: &[(Day, MovementAction)],
     closed_on: Day,
     is_specified: bool,
 ) -> (i128, i128) {
     let mut bank = Bank::new();
-    assert_eq!(bank.put(terms), Status::Created);
+    assert_eq!(bank.put_product(terms), Status::Created);
     assert_eq!(bank.open(opened_on(), false), Status::Created);
     let mut log = MovementLog::default();
     for (today, action) in actions {
@@ -208,11 +208,11 @@ fn run_value_date_scenario(
         // Never select the first payment, so that the account is never overdrawn.
         let pick = |payment: usize| 1 + payment % (log.ids.len() - 1);
         match action {
-            Action::Pay(amount) => {
-                bank.pay(*amount);
+            MovementAction::Pay(amount) => {
+                bank.deposit_or_withdraw(*amount);
                 log.add(TransferId::new(bank.transfers), *today, *amount);
             }
-            Action::Reverse(payment) => {
+            MovementAction::Reverse(payment) => {
                 let paid = pick(*payment);
                 let (value_date, amount) = log.movements[paid];
                 // A future-dated payment and its reversal count as two separate payments.
@@ -223,7 +223,7 @@ fn run_value_date_scenario(
                 log.reversals.push((paid, log.ids.len()));
                 log.add(reversal_id(log.ids[paid]), *today, -amount);
             }
-            Action::Value { payment, on } => {
+            MovementAction::Value { payment, on } => {
                 let payment = pick(*payment);
                 let on = if log.is_in_reversal_pair(payment) { on.min(today) } else { on };
                 let mut valued = log.clone();
@@ -257,7 +257,7 @@ fn run_value_date_scenario(
     )
 }
 
-fn by_day(first: i128, moves: &[(i64, i128)]) -> Vec<(Day, i128)> {
+fn dated_movements(first: i128, moves: &[(i64, i128)]) -> Vec<(Day, i128)> {
     let mut on = opened_on();
     let later = moves.iter().map(|(after, amount)| {
         on = on.plus_days(*after).unwrap();
@@ -276,7 +276,7 @@ proptest! {
         moves in moves(),
         days_to_close in 1_i64..200,
     ) {
-        let movements = by_day(first, &moves);
+        let movements = dated_movements(first, &moves);
         let closed_on = movements.last().unwrap().0.plus_days(days_to_close).unwrap();
         let expected = lifetime_balance(&terms, &movements, closed_on);
         prop_assert_eq!(run_scenario(&terms, &movements, closed_on, 1), expected, "day by day");
@@ -302,13 +302,13 @@ proptest! {
             ..DepositTerms::simple(AnnualRate::parse("12").unwrap())
         };
         let after = |days| opened_on().plus_days(days).unwrap();
-        let mut actions = vec![(opened_on(), Action::Pay(2_000_000))];
-        actions.extend(by_day(1, &moves).into_iter().map(|(on, amount)| (on, Action::Pay(amount))));
+        let mut actions = vec![(opened_on(), MovementAction::Pay(2_000_000))];
+        actions.extend(dated_movements(1, &moves).into_iter().map(|(on, amount)| (on, MovementAction::Pay(amount))));
         // Some value dates are in the future.
         actions.extend(values.iter().map(|(payment, on, requested_after)| {
-            (after(*requested_after), Action::Value { payment: *payment, on: after(*on.min(&(requested_after + 20))) })
+            (after(*requested_after), MovementAction::Value { payment: *payment, on: after(*on.min(&(requested_after + 20))) })
         }));
-        actions.extend(reversals.iter().map(|(payment, requested_after)| (after(*requested_after), Action::Reverse(*payment))));
+        actions.extend(reversals.iter().map(|(payment, requested_after)| (after(*requested_after), MovementAction::Reverse(*payment))));
         actions.sort_by_key(|(on, _)| *on);
         let closed_on = after(400);
         let (actual, expected) = run_value_date_scenario(&terms, &actions, closed_on, is_specified);
@@ -337,7 +337,7 @@ proptest! {
             ..DepositTerms::simple(annual_rate)
         };
         let parts: Vec<(i64, i128)> = parts.into_iter().map(|(after, amount)| (after, -amount)).collect();
-        let movements = by_day(1_000_000, &parts);
+        let movements = dated_movements(1_000_000, &parts);
         let matures_on = opened_on().plus_months(12).unwrap();
         let closed_on = movements.last().unwrap().0.plus_days(days_to_close).unwrap().min(matures_on);
         prop_assume!(movements.iter().all(|(on, _)| *on < closed_on));

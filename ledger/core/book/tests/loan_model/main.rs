@@ -18,12 +18,12 @@ use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::{Amortisation, Day, DayCount, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
-use model::{ModelEvent, ModelEventKind, ModelTerms, Shape};
+use model::{ModelEvent, ModelEventKind, ModelTerms, RepaymentMethod};
 use proptest::prelude::*;
-use world::{ANNA, CNY, MICROLOAN, World};
+use world::{ANNA, CNY, LoanTestWorld, MICROLOAN};
 
 /// Returns the number of cases to run: `PROPTEST_CASES`, or a small default.
-fn cases() -> u32 {
+fn proptest_case_count() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(48)
 }
 
@@ -50,10 +50,10 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn model_terms() -> impl Strategy<Value = ModelTerms> {
     let shape = prop_oneof![
-        Just(Shape::EqualPrincipal),
-        Just(Shape::EqualInstalment),
-        Just(Shape::InterestOnly),
-        Just(Shape::Bullet)
+        Just(RepaymentMethod::EqualPrincipal),
+        Just(RepaymentMethod::EqualInstalment),
+        Just(RepaymentMethod::InterestOnly),
+        Just(RepaymentMethod::Bullet)
     ];
     let numbers = (50_000..30_000_000_i128, 0..3_000_i32, 1..13_u16, 0..1_000_u32, 0..31_u32);
     let order = Just(Target::all().collect::<Vec<_>>()).prop_shuffle();
@@ -94,10 +94,10 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
             periods: Some(model_terms.periods),
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
             amortisation: Some(match model_terms.shape {
-                Shape::EqualPrincipal => Amortisation::EqualPrincipal,
-                Shape::EqualInstalment => Amortisation::EqualInstalment,
-                Shape::InterestOnly => Amortisation::InterestOnly,
-                Shape::Bullet => Amortisation::Bullet,
+                RepaymentMethod::EqualPrincipal => Amortisation::EqualPrincipal,
+                RepaymentMethod::EqualInstalment => Amortisation::EqualInstalment,
+                RepaymentMethod::InterestOnly => Amortisation::InterestOnly,
+                RepaymentMethod::Bullet => Amortisation::Bullet,
             }),
             day_count: Some(DayCount::Actual365),
             rounding: Some(Rounding {
@@ -121,7 +121,7 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
 
 /// A test world with its loan and the loan's event history.
 struct Scenario {
-    world: World,
+    world: LoanTestWorld,
     model_terms: ModelTerms,
     events: Vec<ModelEvent>,
     /// Ids of the accepted events, in order.
@@ -131,7 +131,7 @@ struct Scenario {
 
 impl Scenario {
     fn new(model_terms: ModelTerms, funders: Vec<Funder>) -> Self {
-        let mut world = World::new(&product(&model_terms, funders));
+        let mut world = LoanTestWorld::new(&product(&model_terms, funders));
         world.fund_anna(1_000_000_000_000);
         let opening = Opening {
             product_id: MICROLOAN,
@@ -147,7 +147,7 @@ impl Scenario {
         Self { world, model_terms, events: Vec::new(), ids: Vec::new(), today }
     }
 
-    fn act(&mut self, on: Day, act: LoanAction, event_kind: Option<ModelEventKind>) {
+    fn apply_and_record_action(&mut self, on: Day, act: LoanAction, event_kind: Option<ModelEventKind>) {
         if self.world.apply_action(&on.to_string(), act) == LoanStatus::Created {
             let id = self.world.next_id;
             self.ids.push(id);
@@ -168,7 +168,7 @@ impl Scenario {
                 let requested = Amount::new(u128::try_from(amount).unwrap());
                 let act =
                     LoanAction::Repay { account_id: AccountId::ZERO, amount: requested, in_advance: None };
-                self.act(on, act, Some(ModelEventKind::Repay { amount }));
+                self.apply_and_record_action(on, act, Some(ModelEventKind::Repay { amount }));
             }
             Step::Charge { is_fee, amount, due_in } => {
                 let due_on = self.today.plus_days(i64::from(*due_in)).unwrap().max(self.model_terms.drawn_on);
@@ -180,18 +180,18 @@ impl Scenario {
                     due_on: BusinessDate::new(due_on.number()),
                 };
                 let event_kind = ModelEventKind::Charge { component, amount: i128::from(*amount), due_on };
-                self.act(self.today, act, Some(event_kind));
+                self.apply_and_record_action(self.today, act, Some(event_kind));
             }
             Step::Waive(index) => {
                 let Some(charge) = self.ids.get(*index).copied() else { return };
                 let act = LoanAction::Waive { event_id: charge, forgive: None };
-                self.act(self.today, act, Some(ModelEventKind::Waive { charge }));
+                self.apply_and_record_action(self.today, act, Some(ModelEventKind::Waive { charge }));
             }
             Step::Reverse(index) => {
                 let Some(event_id) = self.ids.get(*index).copied() else { return };
                 let act = LoanAction::Reverse { event_id };
                 let before = self.ids.len();
-                self.act(self.today, act, None);
+                self.apply_and_record_action(self.today, act, None);
                 if self.ids.len() > before {
                     self.events.retain(|event| event.id != event_id);
                 }
@@ -230,7 +230,7 @@ impl Scenario {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: cases(), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: proptest_case_count(), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn loan_matches_the_reference_model(

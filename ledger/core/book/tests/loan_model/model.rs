@@ -15,7 +15,7 @@ use num_rational::BigRational;
 use num_traits::{ToPrimitive as _, Zero as _};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Shape {
+pub(crate) enum RepaymentMethod {
     EqualPrincipal,
     EqualInstalment,
     InterestOnly,
@@ -28,7 +28,7 @@ pub(crate) struct ModelTerms {
     pub(crate) principal: i128,
     pub(crate) drawn_on: Day,
     pub(crate) periods: u16,
-    pub(crate) shape: Shape,
+    pub(crate) shape: RepaymentMethod,
     /// The daily rate in millionths of the balance: 500 is 0.05 %.
     pub(crate) daily_millionths: u32,
     pub(crate) half_even: bool,
@@ -122,11 +122,11 @@ impl ModelTerms {
         let starts = std::iter::once(self.drawn_on).chain(dues.iter().copied());
         let days: Vec<i128> = starts.zip(&dues).map(|(from, to)| i128::from(from.days_until(*to))).collect();
         let interest_on = |owed: i128, days: i128| integer(owed) * self.rate() * integer(days);
-        if self.shape == Shape::Bullet {
+        if self.shape == RepaymentMethod::Bullet {
             let interest = self.round(&interest_on(self.principal, days.iter().sum()));
             return vec![ModelRow::new(*dues.last().unwrap(), self.principal, interest)];
         }
-        let level = self.level(&days);
+        let level = self.level_instalment(&days);
         let part = self.round(&(integer(self.principal) / integer(i128::from(self.periods))));
         let mut owed = self.principal;
         let mut rows = Vec::new();
@@ -135,9 +135,9 @@ impl ModelTerms {
             let is_last = index + 1 == dues.len();
             let principal = match self.shape {
                 _ if is_last => owed,
-                Shape::EqualPrincipal => part.min(owed),
-                Shape::EqualInstalment => (level - interest).clamp(0, owed),
-                Shape::InterestOnly | Shape::Bullet => 0,
+                RepaymentMethod::EqualPrincipal => part.min(owed),
+                RepaymentMethod::EqualInstalment => (level - interest).clamp(0, owed),
+                RepaymentMethod::InterestOnly | RepaymentMethod::Bullet => 0,
             };
             owed -= principal;
             rows.push(ModelRow::new(*due_on, principal, interest));
@@ -147,7 +147,7 @@ impl ModelTerms {
 
     /// Returns the level instalment: the amount at which the present value of all instalments equals the
     /// principal.
-    fn level(&self, days: &[i128]) -> i128 {
+    fn level_instalment(&self, days: &[i128]) -> i128 {
         let mut discount = integer(1);
         let mut sum = BigRational::zero();
         for days in days {
@@ -202,7 +202,7 @@ impl ModelTerms {
         let days = integer(i128::from(from.days_until(today)));
         let later = &planned[index..];
         let owed: i128 = later.iter().map(|row| row.due.principal.get()).sum();
-        let earned = if self.shape == Shape::Bullet {
+        let earned = if self.shape == RepaymentMethod::Bullet {
             let all = integer(i128::from(from.days_until(planned[index].due_on)));
             integer(planned[index].due.interest.get()) * days / all
         } else {

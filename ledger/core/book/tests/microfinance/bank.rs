@@ -1,6 +1,6 @@
 //! A bank with one loan product, and the checks that must hold after every command.
 
-use crate::common::Pages;
+use crate::common::InMemoryCheckpoint;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::loan::classes::Classes;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -29,7 +29,7 @@ pub(super) fn day(offset: i64) -> Day {
 }
 
 /// Square's example: 10,000.00 with a fee of 1,400.00, 13 % of sales, and one eighteenth every 60 days.
-pub(super) fn square() -> TakingsTerms {
+pub(super) fn square_example_terms() -> TakingsTerms {
     let terms = TakingsTerms {
         amount: Amount::new(1_000_000),
         fee: Amount::new(140_000),
@@ -68,7 +68,7 @@ pub(super) struct Bank {
     pub(super) book: Book,
     pub(super) today: i64,
     last_id: u128,
-    pages: Pages,
+    pages: InMemoryCheckpoint,
 }
 
 impl Bank {
@@ -76,7 +76,7 @@ impl Bank {
     pub(super) fn new(product: Product, accounts: impl IntoIterator<Item = u128>) -> Self {
         let mut book = Book::new();
         book.set_behaviour(Behaviour::NEWEST);
-        let mut bank = Self { book, today: -1, last_id: 1 << 40, pages: Pages::default() };
+        let mut bank = Self { book, today: -1, last_id: 1 << 40, pages: InMemoryCheckpoint::default() };
         bank.open(AccountId::new(CASH), AccountFlags::NONE);
         for id in accounts {
             bank.open(AccountId::new(id), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
@@ -167,7 +167,7 @@ impl Bank {
     }
 
     /// Returns a control account's debits less its credits.
-    pub(super) fn control(&self, role: Role) -> i128 {
+    pub(super) fn control_account_balance(&self, role: Role) -> i128 {
         -self.balance(control_account(PRODUCT, role).get())
     }
 
@@ -187,9 +187,9 @@ impl Bank {
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
         assert_eq!(self.book.audit_microfinance(), Vec::<String>::new());
         let portfolio = self.book.portfolio().products.remove(0);
-        assert_eq!(portfolio.open.principal.get(), self.control(Role::Principal));
-        assert_eq!(portfolio.open.provision.get(), -self.control(Role::Provision));
-        assert_eq!(portfolio.recovered.get(), -self.control(Role::Recovery));
+        assert_eq!(portfolio.open.principal.get(), self.control_account_balance(Role::Principal));
+        assert_eq!(portfolio.open.provision.get(), -self.control_account_balance(Role::Provision));
+        assert_eq!(portfolio.recovered.get(), -self.control_account_balance(Role::Recovery));
         assert!(portfolio.classes.iter().all(|class| class.provision.get() >= 0), "{portfolio:?}");
         let by_class: i128 = portfolio.classes.iter().map(|class| class.provision.get()).sum();
         assert_eq!(by_class, portfolio.open.provision.get());
@@ -206,7 +206,12 @@ impl Bank {
     /// Returns a second bank in the same state.
     pub(super) fn copy(&mut self) -> Self {
         self.pages.checkpoint(&mut self.book, 64);
-        Self { book: self.pages.restore(), today: self.today, last_id: self.last_id, pages: Pages::default() }
+        Self {
+            book: self.pages.restore(),
+            today: self.today,
+            last_id: self.last_id,
+            pages: InMemoryCheckpoint::default(),
+        }
     }
 
     /// Replaces the book with one that is restored from a checkpoint.

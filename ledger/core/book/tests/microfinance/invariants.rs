@@ -54,7 +54,7 @@ fn views_agree_with_ledger(bank: &Bank, loans: &[TakingsSummary]) {
         -sum(|loan| loan.recovered),
     ];
     let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
-    assert_eq!(shown, roles.map(|role| bank.control(role)), "L1: {loans:?}");
+    assert_eq!(shown, roles.map(|role| bank.control_account_balance(role)), "L1: {loans:?}");
 }
 
 /// Only a reversal takes a repayment back, so a settled loan stays settled, and only time creates arrears.

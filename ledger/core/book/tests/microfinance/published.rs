@@ -1,6 +1,6 @@
 //! The figures that Square and Apache Fineract publish for their working-capital loans.
 
-use super::bank::{Bank, CASH, day, percent, product, square};
+use super::bank::{Bank, CASH, day, percent, product, square_example_terms};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
@@ -12,7 +12,7 @@ const LOAN: u128 = 100;
 #[test]
 fn square_minimum_and_sale_with_card_fee() {
     let mut bank = Bank::new(product(), [VENDOR]);
-    assert_eq!(bank.disburse(VENDOR, LOAN, square()), "created");
+    assert_eq!(bank.disburse(VENDOR, LOAN, square_example_terms()), "created");
     assert_eq!(bank.loan(LOAN).owed, Money::new(1_140_000));
     assert_eq!(bank.loan(LOAN).next_due, Some((day(60), Money::new(63_333))));
     bank.pay(VENDOR, CASH, 1_000_000);
@@ -23,7 +23,7 @@ fn square_minimum_and_sale_with_card_fee() {
     bank.check();
 }
 
-fn fineract(year_days: u16) -> TakingsTerms {
+fn fineract_example_terms(year_days: u16) -> TakingsTerms {
     TakingsTerms {
         amount: Amount::new(900_000),
         fee: Amount::new(100_000),
@@ -31,7 +31,7 @@ fn fineract(year_days: u16) -> TakingsTerms {
         yearly_takings: Amount::new(10_000_000),
         year_days,
         minimum: Amount::ZERO,
-        ..square()
+        ..square_example_terms()
     }
 }
 
@@ -42,7 +42,7 @@ fn fineract_schedules_for_360_and_365_days() {
     {
         let mut bank = Bank::new(product(), [VENDOR]);
         bank.pay(CASH, VENDOR, 100_000);
-        assert_eq!(bank.disburse(VENDOR, LOAN, fineract(year_days)), "created");
+        assert_eq!(bank.disburse(VENDOR, LOAN, fineract_example_terms(year_days)), "created");
         let view = bank.book.takings_loan(LOAN).unwrap();
         assert_eq!((view.expected_payment.get(), view.expected_payments), (payment, count));
         assert!(year_days != 360 || view.daily_rate == 106_781, "{}", view.daily_rate);
@@ -54,10 +54,16 @@ fn fineract_schedules_for_360_and_365_days() {
             let action = Action::Repay { id: u128::from(number), loan_id: LOAN, amount };
             assert_eq!(bank.submit(VENDOR, action), "created");
             if let Some(balance) = balances.get(usize::try_from(number).unwrap() - 1) {
-                assert_eq!(bank.control(Role::Principal), *balance);
+                assert_eq!(bank.control_account_balance(Role::Principal), *balance);
             }
         }
-        assert_eq!((bank.control(Role::Principal), bank.control(Role::InterestIncome)), (0, -100_000));
+        assert_eq!(
+            (
+                bank.control_account_balance(Role::Principal),
+                bank.control_account_balance(Role::InterestIncome)
+            ),
+            (0, -100_000)
+        );
         bank.check();
     }
 }
@@ -69,7 +75,7 @@ fn fineract_schedules_for_360_and_365_days() {
 fn annual_cost_follows_the_actual_pace() {
     for (days_per_payment, halfway, at_end) in [(1, 4_763_u64, 4_763), (2, 2_153, 2_150)] {
         let mut bank = Bank::new(product(), [VENDOR]);
-        assert_eq!(bank.disburse(VENDOR, LOAN, fineract(360)), "created");
+        assert_eq!(bank.disburse(VENDOR, LOAN, fineract_example_terms(360)), "created");
         let view = bank.book.takings_loan(LOAN).unwrap();
         assert_eq!((view.expected_annual_cost.unwrap().hundredths(), view.annual_cost), (4_763, None));
         for number in 1..=200 {

@@ -2,21 +2,21 @@
 //! vendors with good and bad months.
 //! `FEN_VENDORS=1000` runs the year at full size, and `FEN_TAKINGS_SEEDS` sets the number of sequences.
 
-use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square};
+use super::bank::{Bank, CASH, PRODUCT, day, percent, product, reversal, square_example_terms};
 use super::invariants::{StepKind, check_step};
 use super::model::ModelLoan;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
-use fen_book::microfinance::{CoverPolicy, MicrofinanceAction as Action, TakingsTerms};
+use fen_book::microfinance::{MicrofinanceAction as Action, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{AccountId, Amount, Transfer, TransferFlags};
 
 const WRITE_OFF_DAYS: u16 = 100;
 const AMOUNT_MAX: i128 = 490_000;
 /// The number that is added to a vendor's account to get their guarantor's.
-const GUARANTOR: u128 = 1_000_000;
+const GUARANTOR_ACCOUNT_OFFSET: u128 = 1_000_000;
 
-fn setting(name: &str, default: u64) -> u64 {
+fn env_u64_or(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |value| value.parse().unwrap())
 }
 
@@ -29,20 +29,24 @@ struct Vendor {
     sales: Vec<(Transfer, u64)>,
 }
 
-struct Market {
+struct VendorSimulation {
     bank: Bank,
     vendors: Vec<Vendor>,
     state: u64,
 }
 
-impl Market {
+impl VendorSimulation {
     fn new(seed: u64, count: u64) -> Self {
         let accounts = || (0..u128::from(count)).map(|number| 10 + number);
         let mut product = Product { write_off_days: Some(WRITE_OFF_DAYS), ..product() };
         product.amount.max = Some(Money::new(AMOUNT_MAX));
         product.classes.more_days_than = [0, 30, 60, 90];
-        let mut bank = Bank::new(product, accounts().chain(accounts().map(|account| account + GUARANTOR)));
-        let policy = CoverPolicy { guarantee: percent("80"), collateral: percent("0"), group: percent("0") };
+        let mut bank = Bank::new(
+            product,
+            accounts().chain(accounts().map(|account| account + GUARANTOR_ACCOUNT_OFFSET)),
+        );
+        let policy =
+            ProvisionCoverPolicy { guarantee: percent("80"), collateral: percent("0"), group: percent("0") };
         assert_eq!(bank.submit(0, Action::SetCoverPolicy { product_id: PRODUCT, policy }), "created");
         Self {
             bank,
@@ -73,7 +77,7 @@ impl Market {
             final_on: day(self.bank.today + 40 + i64::try_from(self.below(200)).unwrap()),
             period_days: [7, 30, 60][self.pick(3)],
             yearly_takings: Amount::new((8_000_003 + 400 * self.below(9_000)).unsigned_abs()),
-            ..square()
+            ..square_example_terms()
         };
         let terms = terms.with_minimum_divisor([0, 6, 18][self.pick(3)]);
         let (loan_id, vendor) = (self.bank.next_id(), &mut self.vendors[index]);
@@ -88,8 +92,8 @@ impl Market {
         assert_eq!(self.bank.disburse(vendor.account, loan_id, terms), expected);
         if expected == "created" {
             vendor.loans.push(ModelLoan::new(loan_id, terms, self.bank.today));
-            self.bank.pay(vendor.account, vendor.account + GUARANTOR, amount);
-            let guarantor = AccountId::new(vendor.account + GUARANTOR);
+            self.bank.pay(vendor.account, vendor.account + GUARANTOR_ACCOUNT_OFFSET, amount);
+            let guarantor = AccountId::new(vendor.account + GUARANTOR_ACCOUNT_OFFSET);
             let action = Action::AddGuarantee { loan_id, guarantor, amount: Amount::new(50_000) };
             assert_eq!(self.bank.submit(vendor.account, action), "created");
         }
@@ -142,11 +146,11 @@ impl Market {
     }
 
     /// Repays voluntarily, calls the guarantor, or writes off.
-    fn operate(&mut self, index: usize, choice: i128) {
+    fn repay_call_or_write_off(&mut self, index: usize, choice: i128) {
         let (amount, id) = (1 + self.below(100_000), self.bank.next_id());
         let (bank, vendor) = (&mut self.bank, &mut self.vendors[index]);
         let Some(loan) = vendor.loans.iter_mut().find(|loan| loan.owed() > 0) else { return };
-        let (loan_id, guarantor) = (loan.id, vendor.account + GUARANTOR);
+        let (loan_id, guarantor) = (loan.id, vendor.account + GUARANTOR_ACCOUNT_OFFSET);
         let (action, repaid) = match choice {
             0 => {
                 loan.is_written_off = true;
@@ -228,7 +232,7 @@ impl Market {
                 net_lent += model.terms.amount.get().cast_signed() - model.repaid();
                 loans.push(model);
             }
-            assert_eq!(self.bank.held(vendor.account + GUARANTOR), held);
+            assert_eq!(self.bank.held(vendor.account + GUARANTOR_ACCOUNT_OFFSET), held);
         }
         loans.sort_by_key(|model| model.id);
         assert_eq!(self.bank.book.takings_loans().count(), loans.len());
@@ -245,15 +249,15 @@ impl Market {
             }
         }
         let roles = [Role::Principal, Role::InterestIncome, Role::WrittenOff, Role::Recovery];
-        assert_eq!(roles.map(|role| self.bank.control(role)).iter().sum::<i128>(), net_lent);
+        assert_eq!(roles.map(|role| self.bank.control_account_balance(role)).iter().sum::<i128>(), net_lent);
     }
 }
 
 #[test]
 fn random_sequences_match_the_model() {
-    for seed in 0..setting("FEN_TAKINGS_SEEDS", 8) {
+    for seed in 0..env_u64_or("FEN_TAKINGS_SEEDS", 8) {
         println!("seed {seed}");
-        let mut market = Market::new(seed, 2);
+        let mut market = VendorSimulation::new(seed, 2);
         for _ in 0..300 {
             let (index, choice) = (market.pick(2), market.below(100));
             let kind = match choice {
@@ -262,7 +266,7 @@ fn random_sequences_match_the_model() {
                 _ => StepKind::Other,
             };
             market.run_checked(kind, |market| match choice {
-                0..=7 => market.operate(index, choice),
+                0..=7 => market.repay_call_or_write_off(index, choice),
                 8..=19 => market.lend(index),
                 20..=34 => market.reverse(index),
                 35..=46 => market.spend(index),
@@ -278,14 +282,14 @@ fn random_sequences_match_the_model() {
             });
             market.check();
         }
-        market.run_checked(StepKind::Other, Market::recover_everything);
+        market.run_checked(StepKind::Other, VendorSimulation::recover_everything);
         market.bank.check_timestamps();
     }
 }
 
 #[test]
 fn year_of_vendors_with_good_and_bad_months_breaks_no_invariant() {
-    let mut market = Market::new(2026, setting("FEN_VENDORS", 24));
+    let mut market = VendorSimulation::new(2026, env_u64_or("FEN_VENDORS", 24));
     let count = market.vendors.len();
     let mut daily_takings = vec![0; count];
     for today in 0..365 {
@@ -302,7 +306,7 @@ fn year_of_vendors_with_good_and_bad_months_breaks_no_invariant() {
             }
             match market.below(100) {
                 0 => market.reverse(index),
-                1 => market.operate(index, 1),
+                1 => market.repay_call_or_write_off(index, 1),
                 2..=60 => market.spend(index),
                 _ => {}
             }

@@ -1,7 +1,7 @@
 //! Security whose parties are in different books. A single book with all of them is the oracle.
 
-use super::bank::{Bank, CASH, product, square};
-use super::security::{disburse_ordinary, loan_event, policy};
+use super::bank::{Bank, CASH, product, square_example_terms};
+use super::security::{disburse_ordinary, loan_event, set_cover_policy_action};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::home::{Home, SLOTS, Side, Slots, home};
 use fen_book::loan::control::Role;
@@ -18,44 +18,47 @@ const ACCOUNTS: [u128; 6] = [ANNA, BO, CHEN, DORA, 6, 7];
 /// Anna's ordinary loan.
 const LOAN: u128 = 100;
 /// Dora's takings loan.
-const TAKINGS: u128 = 101;
+const TAKINGS_LOAN_ID: u128 = 101;
 
 /// One book or two, and every message that they have delivered.
-struct Books {
+struct ShardedTestBooks {
     banks: Vec<Bank>,
     delivered: Vec<AgreementOrder>,
 }
 
-impl Books {
+impl ShardedTestBooks {
     /// Creates books in which both borrowers have spent their loans, and both guarantors have 50,000.00.
     fn new(count: u128) -> Self {
         let bank = |index| Bank::new(product(), ACCOUNTS.into_iter().filter(move |id| id % count == index));
         let mut books = Self { banks: (0..count).map(bank).collect(), delivered: Vec::new() };
         for bank in &mut books.banks {
-            assert_eq!(bank.submit(0, policy()), "created");
+            assert_eq!(bank.submit(0, set_cover_policy_action()), "created");
         }
-        assert_eq!(disburse_ordinary(books.of(ANNA), ANNA, LOAN), "created");
-        assert_eq!(books.of(DORA).disburse(DORA, TAKINGS, square()), "created");
+        assert_eq!(disburse_ordinary(books.bank_of_account(ANNA), ANNA, LOAN), "created");
+        assert_eq!(
+            books.bank_of_account(DORA).disburse(DORA, TAKINGS_LOAN_ID, square_example_terms()),
+            "created"
+        );
         for (borrower, guarantor) in [(ANNA, BO), (DORA, CHEN)] {
-            books.of(borrower).pay(borrower, CASH, 1_000_000);
-            books.of(guarantor).pay(CASH, guarantor, 5_000_000);
+            books.bank_of_account(borrower).pay(borrower, CASH, 1_000_000);
+            books.bank_of_account(guarantor).pay(CASH, guarantor, 5_000_000);
         }
         books
     }
 
-    fn of(&mut self, account: u128) -> &mut Bank {
+    fn bank_of_account(&mut self, account: u128) -> &mut Bank {
         let index = usize::try_from(account).unwrap() % self.banks.len();
         &mut self.banks[index]
     }
 
     fn replies(&mut self, order: &AgreementOrder) -> Vec<AgreementOrder> {
-        self.of(order.account_id.get()).book.security_replies(order).unwrap()
+        self.bank_of_account(order.account_id.get()).book.security_replies(order).unwrap()
     }
 
     fn apply(&mut self, message: &AgreementOrder) {
         let command = AgreementCommand::Orders(vec![message.clone()]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
-        self.of(message.account_id.get()).apply(&Command::Agreements(&command.encode()));
+        self.bank_of_account(message.account_id.get()).apply(&Command::Agreements(&command.encode()));
         self.delivered.push(message.clone());
     }
 
@@ -75,7 +78,7 @@ impl Books {
                 self.apply(&reply);
             }
         }
-        self.of(account).submit(account, action.clone())
+        self.bank_of_account(account).submit(account, action.clone())
     }
 
     fn outbox(&self) -> Vec<AgreementOrder> {
@@ -83,7 +86,7 @@ impl Books {
     }
 
     /// Delivers all messages and their replies.
-    fn settle(&mut self) {
+    fn deliver_all_messages(&mut self) {
         for _ in 0..5 {
             for message in self.outbox() {
                 self.apply(&message);
@@ -97,7 +100,7 @@ impl Books {
     }
 
     fn total(&self, role: Role) -> i128 {
-        self.banks.iter().map(|bank| bank.control(role)).sum()
+        self.banks.iter().map(|bank| bank.control_account_balance(role)).sum()
     }
 
     fn close_days(&mut self, count: i64) {
@@ -115,31 +118,31 @@ impl Books {
     }
 
     fn repay(&mut self, amount: i128) -> &'static str {
-        let bank = self.of(ANNA);
+        let bank = self.bank_of_account(ANNA);
         bank.pay(CASH, ANNA, amount);
         let amount = Amount::new(amount.unsigned_abs());
         loan_event(bank, LOAN, LoanAction::Repay { account_id: AccountId::ZERO, amount, in_advance: None })
     }
 
     /// Returns an account's balance and the amount on hold.
-    fn funds(&mut self, account: u128) -> (i128, i128) {
-        let bank = self.of(account);
+    fn balance_and_held_amount(&mut self, account: u128) -> (i128, i128) {
+        let bank = self.bank_of_account(account);
         (bank.balance(account), bank.held(account))
     }
 
     /// Describes what customers and staff can see.
     fn state(&mut self) -> Vec<String> {
         let mut state = Vec::new();
-        for (borrower, loan_id) in [(ANNA, LOAN), (DORA, TAKINGS)] {
-            let view = self.of(borrower).book.loan_security(loan_id).unwrap();
+        for (borrower, loan_id) in [(ANNA, LOAN), (DORA, TAKINGS_LOAN_ID)] {
+            let view = self.bank_of_account(borrower).book.loan_security(loan_id).unwrap();
             let amounts = [view.principal, view.overdue, view.secured, view.recognised, view.group_called];
             state.push(format!("{amounts:?} {:?} {:?}", view.guarantees, view.pledges));
         }
         for account in ACCOUNTS {
-            let view = self.of(account).book.account_security(AccountId::new(account)).unwrap();
+            let view = self.bank_of_account(account).book.account_security(AccountId::new(account)).unwrap();
             let guarantees: Vec<_> =
                 view.guarantees.iter().map(|one| (one.loan_id, one.amount, one.held)).collect();
-            let funds = self.funds(account);
+            let funds = self.balance_and_held_amount(account);
             state.push(format!("{funds:?} {guarantees:?} {:?} {:?}", view.collateral, view.group_members));
         }
         state
@@ -150,14 +153,14 @@ fn guarantee(loan_id: u128, guarantor: u128, amount: u128) -> Action {
     Action::AddGuarantee { loan_id, guarantor: AccountId::new(guarantor), amount: Amount::new(amount) }
 }
 
-fn call(id: u128) -> Action {
+fn call_guarantee_action(id: u128) -> Action {
     Action::CallGuarantee { id, loan_id: LOAN, guarantor: AccountId::new(BO) }
 }
 
 /// Returns an operation and its account. `id` is unique, and the other arguments are random.
 fn operation(id: u128, choice: u128, amount: u128) -> (u128, Action) {
     let (borrower, loan_id, guarantor) =
-        if amount % 2 == 1 { (ANNA, LOAN, BO) } else { (DORA, TAKINGS, CHEN) };
+        if amount % 2 == 1 { (ANNA, LOAN, BO) } else { (DORA, TAKINGS_LOAN_ID, CHEN) };
     let (owner, collateral_id, party) = (AccountId::new(BO), 7, AccountId::new(guarantor));
     let members = |members: &[u128]| Action::SetGroup {
         members: members.iter().copied().map(AccountId::new).collect(),
@@ -192,7 +195,7 @@ fn two_books_agree_with_one_although_messages_are_repeated() {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
             usize::try_from(state >> 33).unwrap() % bound
         };
-        let (mut one, mut two) = (Books::new(1), Books::new(2));
+        let (mut one, mut two) = (ShardedTestBooks::new(1), ShardedTestBooks::new(2));
         // Odd seeds start with a group that secures both loans, which is rare once they are overdue.
         let start = [(9, 3), (10, 1), (10, 2)].into_iter().filter(|_| seed % 2 == 1);
         let steps: Vec<_> = start.chain((0..100).map(|_| (random(19), 1 + random(400_000)))).collect();
@@ -202,7 +205,7 @@ fn two_books_agree_with_one_although_messages_are_repeated() {
                 14 => books.repay(amount.cast_signed() / 8 + 1),
                 15 | 16 => {
                     let payee = [DORA, 6, 7][usize::try_from(amount % 3).unwrap()];
-                    books.of(payee).pay(CASH, payee, amount.cast_signed() / 8 + 1);
+                    books.bank_of_account(payee).pay(CASH, payee, amount.cast_signed() / 8 + 1);
                     "paid"
                 }
                 17 | 18 => {
@@ -219,7 +222,7 @@ fn two_books_agree_with_one_although_messages_are_repeated() {
                 let repeated = two.delivered[random(two.delivered.len())].clone();
                 two.apply(&repeated);
             }
-            two.settle();
+            two.deliver_all_messages();
             assert_eq!(one.state(), two.state(), "seed {seed}, step {id}, choice {choice}");
         }
         for books in [&mut one, &mut two] {
@@ -233,64 +236,76 @@ fn two_books_agree_with_one_although_messages_are_repeated() {
 }
 
 /// Returns books in which Bo guarantees 4,000.00 of Anna's loan, of which 1,000.00 is overdue.
-fn overdue(count: u128) -> Books {
-    let mut books = Books::new(count);
+fn books_with_overdue_loan(count: u128) -> ShardedTestBooks {
+    let mut books = ShardedTestBooks::new(count);
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, 9, 400_000)), "guarantor_not_found");
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 5_000_001)), "exceeds_free_funds");
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 400_000)), "created");
-    books.settle();
+    books.deliver_all_messages();
     books.close_days(35);
     books
 }
 
 #[test]
 fn call_in_flight_is_not_repeated_and_its_surplus_is_refunded() {
-    let mut books = overdue(2);
-    assert_eq!([1, 1, 2].map(|id| books.submit(ANNA, &call(id))), ["created", "exists", "nothing_overdue"]);
+    let mut books = books_with_overdue_loan(2);
+    assert_eq!(
+        [1, 1, 2].map(|id| books.submit(ANNA, &call_guarantee_action(id))),
+        ["created", "exists", "nothing_overdue"]
+    );
     let request = books.outbox().remove(0);
     books.apply(&request);
     books.apply(&request);
-    assert_eq!((books.funds(BO), books.total(Role::Clearing)), ((4_900_000, 300_000), -100_000));
+    assert_eq!(
+        (books.balance_and_held_amount(BO), books.total(Role::Clearing)),
+        ((4_900_000, 300_000), -100_000)
+    );
     assert_eq!(books.repay(60_000), "created");
     books.restart_and_check();
-    books.settle();
+    books.deliver_all_messages();
     // The repayment released 6 % of the hold, and the call took the 400.00 that was still overdue.
-    assert_eq!(books.funds(BO), (4_960_000, 336_000));
-    assert_eq!(books.of(ANNA).book.loan_security(LOAN).unwrap().overdue.get(), 0);
+    assert_eq!(books.balance_and_held_amount(BO), (4_960_000, 336_000));
+    assert_eq!(books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().overdue.get(), 0);
     assert_eq!(books.repay(900_000), "created");
-    books.settle();
+    books.deliver_all_messages();
     books.apply(&request);
-    assert_eq!(books.funds(BO), (4_960_000, 0));
+    assert_eq!(books.balance_and_held_amount(BO), (4_960_000, 0));
     books.restart_and_check();
 }
 
 #[test]
 fn reversing_a_called_repayment_refunds_the_guarantor_and_restores_the_hold() {
     for count in [1, 2] {
-        let mut books = overdue(count);
+        let mut books = books_with_overdue_loan(count);
         // The repayment has the bank's id for the first timestamp of the command that posts it.
-        let mut clock = books.of(ANNA).book.clock().get();
-        assert_eq!(books.submit(ANNA, &call(1)), "created");
+        let mut clock = books.bank_of_account(ANNA).book.clock().get();
+        assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
         for request in books.outbox() {
             books.apply(&request);
-            clock = books.of(ANNA).book.clock().get();
+            clock = books.bank_of_account(ANNA).book.clock().get();
             let report = books.replies(&request).remove(0);
             books.apply(&report);
         }
-        books.settle();
-        assert_eq!(books.funds(BO), (4_900_000, 300_000));
+        books.deliver_all_messages();
+        assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 300_000));
         let event_id = u128::from(u64::MAX) << 64 | u128::from(clock + 1);
-        assert_eq!(loan_event(books.of(ANNA), LOAN, LoanAction::Reverse { event_id }), "created");
-        books.settle();
-        assert_eq!(books.funds(BO), (5_000_000, 400_000));
-        assert_eq!(books.of(ANNA).book.loan_security(LOAN).unwrap().guarantees[0].called.get(), 0);
+        assert_eq!(
+            loan_event(books.bank_of_account(ANNA), LOAN, LoanAction::Reverse { event_id }),
+            "created"
+        );
+        books.deliver_all_messages();
+        assert_eq!(books.balance_and_held_amount(BO), (5_000_000, 400_000));
+        assert_eq!(
+            books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().guarantees[0].called.get(),
+            0
+        );
         books.restart_and_check();
     }
 }
 
 #[test]
 fn guarantee_survives_a_split_that_separates_its_parties() {
-    let mut whole = overdue(1).banks.remove(0);
+    let mut whole = books_with_overdue_loan(1).banks.remove(0);
     let Home::Slot(slot) = home(AccountId::new(ANNA)) else { panic!("a customer has a slot") };
     let (mut moving, mut staying) = (Slots::NONE, Slots::NONE);
     for number in 0..SLOTS {
@@ -302,14 +317,14 @@ fn guarantee_survives_a_split_that_separates_its_parties() {
         bank.book.serve(&served, &served);
         bank
     });
-    let mut books = Books { banks: banks.into(), delivered: Vec::new() };
-    assert_eq!(books.submit(ANNA, &call(1)), "created");
-    books.settle();
-    assert_eq!(books.funds(BO), (4_900_000, 300_000));
-    let given = books.of(BO).book.account_security(AccountId::new(BO)).unwrap().guarantees;
-    assert_eq!(given, books.of(ANNA).book.loan_security(LOAN).unwrap().guarantees);
+    let mut books = ShardedTestBooks { banks: banks.into(), delivered: Vec::new() };
+    assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
+    books.deliver_all_messages();
+    assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 300_000));
+    let given = books.bank_of_account(BO).book.account_security(AccountId::new(BO)).unwrap().guarantees;
+    assert_eq!(given, books.bank_of_account(ANNA).book.loan_security(LOAN).unwrap().guarantees);
     let release = Action::ReleaseGuarantee { loan_id: LOAN, guarantor: AccountId::new(BO) };
     assert_eq!(books.submit(ANNA, &release), "created");
-    books.settle();
-    assert_eq!(books.funds(BO), (4_900_000, 0));
+    books.deliver_all_messages();
+    assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 0));
 }

@@ -1,12 +1,12 @@
 //! Guarantees, collateral and groups, on takings loans and on ordinary loans.
 
-use super::bank::{Bank, CASH, PRODUCT, percent, product, square};
+use super::bank::{Bank, CASH, PRODUCT, percent, product, square_example_terms};
 use fen_book::home::{Home, SLOTS, Side, Slots, home};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::microfinance::{CollateralKind, CoverPolicy, MicrofinanceAction as Action};
+use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action, ProvisionCoverPolicy};
 use fen_book::{AccountId, Amount, BusinessDate, Command, Reply};
 use fen_terms::{Period, PeriodUnit};
 
@@ -39,11 +39,11 @@ fn guarantee(guarantor: u128, amount: u128) -> Action {
     Action::AddGuarantee { loan_id: LOAN, guarantor: AccountId::new(guarantor), amount: Amount::new(amount) }
 }
 
-fn call(id: u128) -> Action {
+fn call_guarantee_action(id: u128) -> Action {
     Action::CallGuarantee { id, loan_id: LOAN, guarantor: AccountId::new(BO) }
 }
 
-fn value(amount: u128) -> Action {
+fn put_collateral_action(amount: u128) -> Action {
     Action::PutCollateral { collateral_id: 7, kind: CollateralKind::Vehicle, value: Amount::new(amount) }
 }
 
@@ -56,8 +56,9 @@ fn pledge(loan_id: u128, amount: u128) -> Action {
     }
 }
 
-pub(super) fn policy() -> Action {
-    let policy = CoverPolicy { guarantee: percent("100"), collateral: percent("50"), group: percent("20") };
+pub(super) fn set_cover_policy_action() -> Action {
+    let policy =
+        ProvisionCoverPolicy { guarantee: percent("100"), collateral: percent("50"), group: percent("20") };
     Action::SetCoverPolicy { product_id: PRODUCT, policy }
 }
 
@@ -67,7 +68,7 @@ fn provision_tomorrow(bank: &mut Bank) -> i128 {
     bank.restart();
     bank.check();
     bank.check_timestamps();
-    -bank.control(Role::Provision)
+    -bank.control_account_balance(Role::Provision)
 }
 
 #[test]
@@ -75,21 +76,21 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
     let mut bank = Bank::new(product(), [ANNA, BO]);
     bank.pay(CASH, BO, 500_000);
     assert_eq!(disburse_ordinary(&mut bank, ANNA, LOAN), "created");
-    assert_eq!(bank.disburse(BO, LOAN, square()), "loan_exists");
+    assert_eq!(bank.disburse(BO, LOAN, square_example_terms()), "loan_exists");
     for (action, status) in [
         (guarantee(9, 400_000), "guarantor_not_found"),
         (guarantee(ANNA, 400_000), "guarantor_is_the_borrower"),
         (guarantee(BO, 500_001), "exceeds_free_funds"),
         (guarantee(BO, 400_000), "created"),
         (guarantee(BO, 400_000), "exists"),
-        (call(1), "nothing_overdue"),
+        (call_guarantee_action(1), "nothing_overdue"),
     ] {
         assert_eq!(bank.submit(ANNA, action), status);
     }
     let withdrawal = bank.transfer(BO, CASH, 100_001);
     assert_eq!(bank.post(&[withdrawal]), ["exceeds_holds"]);
     assert_eq!(provision_tomorrow(&mut bank), 10_000);
-    assert_eq!(bank.submit(0, policy()), "created");
+    assert_eq!(bank.submit(0, set_cover_policy_action()), "created");
     assert_eq!(provision_tomorrow(&mut bank), 6_000, "1 % of the 6,000.00 that is not held");
 
     let repayment =
@@ -99,12 +100,13 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
     bank.close_days(58);
     assert_eq!(provision_tomorrow(&mut bank), 27_000, "5 % of 9,000.00 less 3,600.00");
     assert_eq!(
-        [call(1), call(2), call(2)].map(|call| bank.submit(ANNA, call)),
+        [call_guarantee_action(1), call_guarantee_action(2), call_guarantee_action(2)]
+            .map(|call| bank.submit(ANNA, call)),
         ["id_already_failed", "created", "exists"]
     );
     assert_eq!((bank.balance(BO), bank.held(BO)), (400_000, 260_000));
     assert_eq!(
-        bank.control(Role::Provision),
+        bank.control_account_balance(Role::Provision),
         -4_800,
         "the relief stays at 40 % of the provision until day-end"
     );
@@ -112,20 +114,26 @@ fn guarantee_of_an_ordinary_loan_shrinks_is_called_and_survives_a_write_off() {
 
     assert_eq!(loan_event(&mut bank, LOAN, LoanAction::WriteOff), "created");
     assert_eq!((provision_tomorrow(&mut bank), bank.held(BO)), (0, 260_000));
-    assert_eq!(bank.submit(ANNA, call(3)), "created");
-    assert_eq!((bank.balance(BO), bank.held(BO), bank.control(Role::Recovery)), (140_000, 0, -260_000));
-    assert_eq!(bank.submit(ANNA, call(4)), "nothing_to_call");
+    assert_eq!(bank.submit(ANNA, call_guarantee_action(3)), "created");
+    assert_eq!(
+        (bank.balance(BO), bank.held(BO), bank.control_account_balance(Role::Recovery)),
+        (140_000, 0, -260_000)
+    );
+    assert_eq!(bank.submit(ANNA, call_guarantee_action(4)), "nothing_to_call");
 }
 
 #[test]
 fn one_item_covers_several_loans_up_to_its_value() {
     let mut bank = Bank::new(product(), [ANNA, BO]);
-    assert_eq!([disburse_ordinary(&mut bank, ANNA, LOAN), bank.disburse(BO, 101, square())], ["created"; 2]);
+    assert_eq!(
+        [disburse_ordinary(&mut bank, ANNA, LOAN), bank.disburse(BO, 101, square_example_terms())],
+        ["created"; 2]
+    );
     assert_eq!(disburse_ordinary(&mut bank, ANNA, 101), "loan_exists");
     for (account, action, status) in [
-        (0, policy(), "created"),
+        (0, set_cover_policy_action(), "created"),
         (ANNA, pledge(LOAN, 600_000), "collateral_not_found"),
-        (ANNA, value(800_000), "created"),
+        (ANNA, put_collateral_action(800_000), "created"),
         (ANNA, pledge(LOAN, 600_000), "created"),
         (BO, pledge(101, 200_001), "collateral_over_pledged"),
         (BO, pledge(101, 200_000), "created"),
@@ -133,7 +141,7 @@ fn one_item_covers_several_loans_up_to_its_value() {
         assert_eq!(bank.submit(account, action), status);
     }
     assert_eq!(provision_tomorrow(&mut bank), 16_000, "1 % of 20,000.00 less half of 8,000.00");
-    assert_eq!(bank.submit(ANNA, value(400_000)), "created");
+    assert_eq!(bank.submit(ANNA, put_collateral_action(400_000)), "created");
     assert_eq!([LOAN, 101].map(|id| bank.book.loan_security(id).unwrap().secured.get()), [300_000, 100_000]);
     assert_eq!(provision_tomorrow(&mut bank), 18_000);
     bank.pay(CASH, BO, 10_000_000);
@@ -160,7 +168,7 @@ fn group_pays_arrears_in_equal_parts_as_far_as_balances_allow() {
         ["created"; 2]
     );
     for (account, action, status) in [
-        (0, policy(), "created"),
+        (0, set_cover_policy_action(), "created"),
         (ANNA, Action::SecureByGroup { loan_id: LOAN }, "group_not_found"),
         (BO, group(&[ANNA, 9]), "member_not_found"),
         (BO, group(&[ANNA, CHEN, 5]), "created"),
@@ -184,7 +192,7 @@ fn after_a_split_only_the_borrowers_shard_runs_a_loan() {
     let mut bank = Bank::new(product(), [ANNA, BO]);
     bank.pay(CASH, BO, 500_000);
     assert_eq!(
-        [bank.disburse(ANNA, LOAN, square()), bank.submit(ANNA, guarantee(BO, 400_000))],
+        [bank.disburse(ANNA, LOAN, square_example_terms()), bank.submit(ANNA, guarantee(BO, 400_000))],
         ["created"; 2]
     );
     let Home::Slot(slot) = home(AccountId::new(ANNA)) else { panic!("a customer has a slot") };
@@ -200,7 +208,10 @@ fn after_a_split_only_the_borrowers_shard_runs_a_loan() {
         assert_eq!(shard.book.audit_microfinance(), Vec::<String>::new());
         let repaid: Vec<i128> = shard.book.takings_loans().map(|loan| loan.repaid.get()).collect();
         if side == Side::Child {
-            assert_eq!((repaid, shard.submit(ANNA, call(1))), (vec![63_333], "nothing_overdue"));
+            assert_eq!(
+                (repaid, shard.submit(ANNA, call_guarantee_action(1))),
+                (vec![63_333], "nothing_overdue")
+            );
         } else {
             assert_eq!((repaid, shard.held(BO)), (vec![], 400_000));
         }

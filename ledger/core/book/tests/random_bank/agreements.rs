@@ -246,16 +246,20 @@ impl Bank {
         }
     }
 
-    pub(super) fn agree(&mut self) {
+    pub(super) fn apply_random_agreement(&mut self) {
         if !self.supports_agreements() {
             return;
         }
-        let command = if self.rng.once_in(12) { self.lend() } else { self.operations() };
+        let command = if self.rng.once_in(12) {
+            self.random_loan_with_decision()
+        } else {
+            self.random_agreement_operations()
+        };
         self.trace(&command);
         self.apply(&Command::Agreements(&command.encode()));
     }
 
-    fn operations(&mut self) -> AgreementCommand {
+    fn random_agreement_operations(&mut self) -> AgreementCommand {
         let count = self.rng.choose(&[1, 1, 2]);
         let mut operations = Vec::new();
         for _ in 0..count {
@@ -270,7 +274,7 @@ impl Bank {
     }
 
     /// Generates a loan with its credit decision, which occasionally does not match it.
-    fn lend(&mut self) -> AgreementCommand {
+    fn random_loan_with_decision(&mut self) -> AgreementCommand {
         let mut decision = self.decision();
         decision.outcome = DecisionOutcome::Approve;
         let account_id = AccountId::new(2);

@@ -182,7 +182,7 @@ impl Bank {
             11..=14 => self.pay(),
             15 => self.set_limit(),
             16 => self.put_deposit_product(),
-            _ => self.agree(),
+            _ => self.apply_random_agreement(),
         }
     }
 

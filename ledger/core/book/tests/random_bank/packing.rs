@@ -2,7 +2,7 @@
 //! longer serves, and nothing but memory may differ.
 
 use super::{ACCOUNTS, Bank};
-use crate::common::Pages;
+use crate::common::InMemoryCheckpoint;
 use fen_book::home::{Home, SLOTS, Slots, home};
 use fen_book::{AccountId, AccountSlot, Book, Side};
 
@@ -54,14 +54,14 @@ fn digest_input(book: &Book) -> Vec<u8> {
     bytes
 }
 
-struct Twins {
+struct PlainAndPackedBanks {
     seed: u64,
     plain: Bank,
     packed: Bank,
-    checkpoints: [Pages; 2],
+    checkpoints: [InMemoryCheckpoint; 2],
 }
 
-impl Twins {
+impl PlainAndPackedBanks {
     fn run_phase(&mut self) {
         let (seed, plain, packed) = (self.seed, &mut self.plain, &mut self.packed);
         for _ in 0..COMMANDS_PER_PHASE {
@@ -96,7 +96,12 @@ fn packing_unserved_customers_changes_no_result() {
     (0..SLOTS).for_each(|slot| all.add(slot));
     for seed in 0..SCENARIOS {
         let (plain, packed) = (Bank::new(seed, false), Bank::new(seed, false));
-        let mut twins = Twins { seed, plain, packed, checkpoints: [Pages::default(), Pages::default()] };
+        let mut twins = PlainAndPackedBanks {
+            seed,
+            plain,
+            packed,
+            checkpoints: [InMemoryCheckpoint::default(), InMemoryCheckpoint::default()],
+        };
         let [first, second, third] = [0, 1, 2].map(|offset| 7 + (seed + offset) % 3);
         let (moving, side, served) = if seed.is_multiple_of(2) {
             (slots_of(&[first]), Side::Parent, all.without(&slots_of(&[first])))

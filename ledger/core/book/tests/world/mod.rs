@@ -6,7 +6,7 @@
 
 use crate::common;
 
-use common::{Pages, loan_state_bytes};
+use common::{InMemoryCheckpoint, loan_state_bytes};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
@@ -56,16 +56,17 @@ pub(crate) fn microloan() -> Product {
     }
 }
 
-pub(crate) struct World {
+pub(crate) struct LoanTestWorld {
     pub(crate) book: Book,
-    pub(crate) pages: Pages,
+    pub(crate) pages: InMemoryCheckpoint,
     pub(crate) clock: u64,
     pub(crate) next_id: u128,
 }
 
-impl World {
+impl LoanTestWorld {
     pub(crate) fn new(product: &Product) -> Self {
-        let mut world = Self { book: Book::new(), pages: Pages::default(), clock: 1_000, next_id: 1_000 };
+        let mut world =
+            Self { book: Book::new(), pages: InMemoryCheckpoint::default(), clock: 1_000, next_id: 1_000 };
         let accounts: Vec<Account> = [ANNA, BOB]
             .into_iter()
             .map(|id| Account {
@@ -84,7 +85,7 @@ impl World {
             Timestamp::new(world.clock),
             &Prefetch::empty(),
         );
-        assert_eq!(world.put(product), ProductStatus::Created);
+        assert_eq!(world.put_product(product), ProductStatus::Created);
         world
     }
 
@@ -127,7 +128,7 @@ impl World {
         assert_eq!(outcomes[0].status.name(), "created");
     }
 
-    pub(crate) fn put(&mut self, product: &Product) -> ProductStatus {
+    pub(crate) fn put_product(&mut self, product: &Product) -> ProductStatus {
         let reply = self.run(&LoanCommand::PutProduct(Box::new(product.clone())));
         let LoanReply::Product(outcome) = reply else { panic!("expected a product reply, got {reply:?}") };
         outcome.status

@@ -32,7 +32,7 @@ pub fn every(every: PostingEvery) -> Posting {
     Posting { every, last_day: None, booked: None }
 }
 
-pub fn minor(text: &str) -> i128 {
+pub fn parse_minor_units(text: &str) -> i128 {
     let (amount, sign) = text.strip_prefix('-').map_or((text, 1), |amount| (amount, -1));
     sign * i128::try_from(Money::parse(amount, 2).unwrap().get()).unwrap()
 }
@@ -43,8 +43,11 @@ pub fn money(minor: i128) -> String {
 }
 
 pub fn deposit(movements: &[(&str, &str)], opened_on: &str, through: &str, terms: &DepositTerms) -> Deposit {
-    let movement =
-        |(on, amount): &(&str, &str)| Movement { on: day(on), amount: minor(amount), booked_on: None };
+    let movement = |(on, amount): &(&str, &str)| Movement {
+        on: day(on),
+        amount: parse_minor_units(amount),
+        booked_on: None,
+    };
     Deposit {
         opened_on: day(opened_on),
         through: day(through),

@@ -14,7 +14,7 @@ fn integer(amount: i128) -> Fraction {
     Fraction::from_integer(amount.into())
 }
 
-fn units(money: Money) -> Fraction {
+fn money_to_fraction(money: Money) -> Fraction {
     Fraction::from_integer(money.get().into())
 }
 
@@ -53,7 +53,7 @@ fn months_of(every: PostingEvery) -> Option<u32> {
 }
 
 /// Returns the fraction of the annual rate that a day accrues.
-fn share(count: Counting, day: Day) -> Fraction {
+fn day_year_fraction(count: Counting, day: Day) -> Fraction {
     let day_ordinal = |day: Day| {
         let (year, month, day_of_month) = day.ymd();
         i128::from(year) * 360 + i128::from(month) * 30 + i128::from(day_of_month.min(30))
@@ -269,13 +269,14 @@ impl Model<'_> {
         let unit = rounding_unit(terms.rounding.to);
         let round = |exact: &Fraction| rounded(exact, terms.rounding.mode, &unit);
         let by_average = terms.minimum.filter(|minimum| minimum.by == MinimumBy::Average);
-        let earns = by_average.is_none_or(|minimum| self.average(period) >= units(minimum.amount));
+        let earns =
+            by_average.is_none_or(|minimum| self.average(period) >= money_to_fraction(minimum.amount));
         let mut tiers = vec![zero(); 8];
         let mut overdrawn = zero();
         let (mut compounded, mut compounded_overdraft) = (tiers.clone(), zero());
         let mut compounds = false;
         for (index, day) in period.iter().enumerate() {
-            let share = share(terms.day_count, *day);
+            let share = day_year_fraction(terms.day_count, *day);
             let balance = self.counted_balance(*day, period) + &self.earning;
             let accrued = if earns && !self.is_unfinished(*day) {
                 self.annual_interest(&balance, &compounded, *day, rate_date)
@@ -289,17 +290,21 @@ impl Model<'_> {
                 let reached = self
                     .rates(*day, rate_date)
                     .iter()
-                    .filter(|tier| earning_balance(terms, &balance) > units(tier.above));
+                    .filter(|tier| earning_balance(terms, &balance) > money_to_fraction(tier.above));
                 tiers[reached.count().saturating_sub(1)] += round(&exact) - exact;
             }
             for (tier, interest) in accrued {
                 tiers[tier] += interest;
             }
             if let Some(overdraft) = terms.overdraft {
-                let beyond =
-                    self.on_deposit(*day) + &self.earning + &compounded_overdraft + units(overdraft.free);
+                let beyond = self.on_deposit(*day)
+                    + &self.earning
+                    + &compounded_overdraft
+                    + money_to_fraction(overdraft.free);
                 let charged = match terms.charged_overdraft {
-                    ChargedOverdraft::AllBeyondFree if beyond < zero() => beyond - units(overdraft.free),
+                    ChargedOverdraft::AllBeyondFree if beyond < zero() => {
+                        beyond - money_to_fraction(overdraft.free)
+                    }
                     ChargedOverdraft::AllBeyondFree | ChargedOverdraft::BeyondFree => beyond,
                 };
                 let cost = charged.min(zero()) * rate(overdraft.annual_rate) * &share;
@@ -348,12 +353,13 @@ impl Model<'_> {
     ) -> Vec<(usize, Fraction)> {
         let terms = &self.deposit.terms;
         let by_day = terms.minimum.filter(|minimum| minimum.by == MinimumBy::Day);
-        if *balance <= zero() || by_day.is_some_and(|minimum| *balance < units(minimum.amount)) {
+        if *balance <= zero() || by_day.is_some_and(|minimum| *balance < money_to_fraction(minimum.amount)) {
             return Vec::new();
         }
         let balance = earning_balance(terms, balance);
         let rates = self.rates(day, rate_date);
-        let Some(reached) = rates.iter().filter(|tier| balance > units(tier.above)).count().checked_sub(1)
+        let Some(reached) =
+            rates.iter().filter(|tier| balance > money_to_fraction(tier.above)).count().checked_sub(1)
         else {
             return Vec::new();
         };
@@ -364,8 +370,10 @@ impl Model<'_> {
         let mut accrued = Vec::new();
         for (index, unposted) in unposted.iter().enumerate() {
             let part = match rates.get(index) {
-                Some(tier) if index < reached => units(rates[index + 1].above) - units(tier.above),
-                Some(tier) if index == reached => &balance - units(tier.above),
+                Some(tier) if index < reached => {
+                    money_to_fraction(rates[index + 1].above) - money_to_fraction(tier.above)
+                }
+                Some(tier) if index == reached => &balance - money_to_fraction(tier.above),
                 Some(_) | None => zero(),
             };
             let tier = rates.get(index).unwrap_or(&rates[rates.len() - 1]);
@@ -377,7 +385,10 @@ impl Model<'_> {
 
 /// Rounds a balance down to whole units, if only those earn interest.
 fn earning_balance(terms: &DepositTerms, balance: &Fraction) -> Fraction {
-    terms.whole_units.map_or_else(|| balance.clone(), |unit| (balance / units(unit)).floor() * units(unit))
+    terms.whole_units.map_or_else(
+        || balance.clone(),
+        |unit| (balance / money_to_fraction(unit)).floor() * money_to_fraction(unit),
+    )
 }
 
 /// Returns the rounding unit as a fraction of a cent.

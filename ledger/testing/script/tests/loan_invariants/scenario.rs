@@ -7,7 +7,7 @@ use fen_book::loan::loans::Loan;
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::order::LoanAction;
 use fen_book::loan::portfolio::ProductPortfolio;
-use fen_book::loan::pricing::{Floating, Repricing};
+use fen_book::loan::pricing::{FloatingRate, Repricing};
 use fen_book::loan::product::Product;
 use fen_book::loan::quote::LoanPricing;
 use fen_book::loan::sale::sale_result_account;
@@ -214,7 +214,7 @@ impl LoanHarness {
         let mut product = self.product.clone();
         let Repricing { rate: Rate { basis, percent }, from } = change;
         let terms = if let Some(floating) = &mut product.pricing.floating {
-            *floating = Floating { reference: percent, from, ..*floating };
+            *floating = FloatingRate { reference: percent, from, ..*floating };
             format!("floating.reference={percent} floating.from={from}")
         } else {
             product.pricing.repricing = Some(change);

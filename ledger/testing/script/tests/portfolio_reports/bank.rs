@@ -104,8 +104,13 @@ impl Bank {
 pub(super) fn query(shards: &[Bank], request: &Value) -> Value {
     let report = Report::from_line(&request.to_string()).unwrap();
     let documents = |shard: &Bank| -> Vec<Option<String>> {
-        report.answer(&shard.book).documents().into_iter().map(|found| found.map(|found| found.0)).collect()
+        report
+            .compute_results(&shard.book)
+            .to_json_documents()
+            .into_iter()
+            .map(|found| found.map(|found| found.0))
+            .collect()
     };
-    let merged = report.join(shards.iter().map(documents).collect()).unwrap().remove(0);
+    let merged = report.merge_shard_results(shards.iter().map(documents).collect()).unwrap().remove(0);
     serde_json::from_str(&merged.unwrap().0).unwrap()
 }

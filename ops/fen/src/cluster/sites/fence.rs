@@ -27,7 +27,7 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(20);
 
 Before a planned switchover, a standby must confirm that it has caught up. If both sites share the log archive, it does so there and
 --successor is optional.")]
-pub(crate) struct Fence {
+pub(crate) struct FenceSiteArguments {
     /// The id of the cluster to fence. Skips the confirmation prompt.
     #[arg(long, value_name = "CLUSTER")]
     confirm: Option<String>,
@@ -45,14 +45,14 @@ pub(crate) struct Fence {
 }
 
 /// The site that takes this one's place.
-pub(super) struct Successor {
+pub(super) struct SuccessorSite {
     pub(super) reach: ClusterArgs,
     pub(super) client: Client,
     /// `None` while it is still a standby.
     pub(super) takeover: Option<wire::TakeoverStatus>,
 }
 
-impl Successor {
+impl SuccessorSite {
     pub(super) async fn connect(reach: &ClusterArgs, address: &str, cluster: &str) -> Result<Self, Failure> {
         let reach = reach.with_endpoints(address);
         let client = reach.client()?;
@@ -68,13 +68,13 @@ impl Successor {
 }
 
 /// Runs `fen cluster fence`.
-pub(crate) fn run(arguments: &Fence, json: bool) -> Result<Exit, Failure> {
+pub(crate) fn run(arguments: &FenceSiteArguments, json: bool) -> Result<Exit, Failure> {
     block_on(async {
         let client = arguments.reach.client()?;
         let status = client.status().await.map_err(failure)?;
         let cluster = &status.cluster_id;
         let successor = match &arguments.successor {
-            Some(address) => Some(Successor::connect(&arguments.reach, address, cluster).await?),
+            Some(address) => Some(SuccessorSite::connect(&arguments.reach, address, cluster).await?),
             None => None,
         };
         let successor = successor.as_ref();
@@ -146,7 +146,10 @@ fn report(
 }
 
 /// Verifies, before anything is changed, that a standby can take everything.
-pub(super) async fn check_switchover(client: &Client, successor: Option<&Successor>) -> Result<(), Failure> {
+pub(super) async fn check_switchover(
+    client: &Client,
+    successor: Option<&SuccessorSite>,
+) -> Result<(), Failure> {
     let rejected = |reason: &str| {
         Failure::rejected(format!("the site was not fenced and keeps serving: {reason}")).help(
             "name a working standby with --successor (ops/runbooks/SecondSite.md), or fence without one: --accept-data-loss",
@@ -167,7 +170,7 @@ pub(super) async fn check_switchover(client: &Client, successor: Option<&Success
 /// Waits until a standby has the fenced site's last entry, and returns its name.
 pub(super) async fn await_handover(
     client: &Client,
-    successor: Option<&Successor>,
+    successor: Option<&SuccessorSite>,
     stopped_at: Option<u64>,
 ) -> Result<String, Failure> {
     let incomplete = |reason: &str| {
@@ -181,7 +184,7 @@ pub(super) async fn await_handover(
 /// Waits until a standby has applied everything up to `log_time`. Returns its name, or the reason why none has.
 async fn await_standby(
     client: &Client,
-    successor: Option<&Successor>,
+    successor: Option<&SuccessorSite>,
     log_time: u64,
 ) -> Result<Result<String, String>, Failure> {
     let (deadline, mut debounce) = (Instant::now() + STANDBY_TIMEOUT, Debounce::default());

@@ -65,7 +65,7 @@ impl LossKind {
 
 /// Everything that the successor lacks.
 #[derive(Default)]
-struct Lost {
+struct LostRecords {
     /// In the order of their timestamps.
     transfers: Vec<(LossKind, Transfer)>,
     /// Lost reservations that were also voided or expired, so that nothing is left of them.
@@ -81,7 +81,7 @@ pub(super) async fn list(
     feed: &str,
     json: bool,
 ) -> Result<Exit, Failure> {
-    let lost = Lost::fetch(client, successor, feed).await?;
+    let lost = LostRecords::fetch(client, successor, feed).await?;
     print_stdout(&if json { format!("{}\n", lost.json()) } else { lost.text() })?;
     let needs_action = lost.transfers.iter().any(|(kind, _)| *kind != LossKind::Incomplete)
         || !lost.accounts.is_empty()
@@ -89,7 +89,7 @@ pub(super) async fn list(
     Ok(if needs_action { Exit::Rejected } else { Exit::Done })
 }
 
-impl Lost {
+impl LostRecords {
     async fn fetch(client: &Client, successor: &Client, feed: &str) -> Result<Self, Failure> {
         let (mut position, mut lost) = (feed.to_owned(), Self::default());
         let (mut missing, mut expired, mut seen_accounts) =
@@ -290,11 +290,11 @@ mod tests {
     }
 
     /// Classifies records that were committed in this order.
-    fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(LossKind, u128)>, Lost) {
+    fn classify(records: &[Transfer], expired: &[u128]) -> (Vec<(LossKind, u128)>, LostRecords) {
         let stamped = (1..)
             .zip(records)
             .map(|(time, record)| (record.id, Transfer { timestamp: Timestamp::new(time), ..*record }));
-        let mut lost = Lost::default();
+        let mut lost = LostRecords::default();
         lost.classify(stamped.collect(), expired.iter().copied().map(TransferId::new).collect());
         (lost.transfers.iter().map(|(kind, record)| (*kind, record.id.get())).collect(), lost)
     }

@@ -25,7 +25,7 @@ All shards are cut at one point in time, so no payment is half applied. If the p
 cannot confirm the fence: the command warns of both. `fen cluster fence --lost` lists the loss once the primary runs again.
 
 The command is rejected if the standby cannot apply the whole archive, or if the primary keeps running without confirming the fence.")]
-pub(crate) struct Promote {
+pub(crate) struct PromoteStandbyArguments {
     /// The standby site's name. Skips the confirmation prompt.
     #[arg(long, value_name = "SITE")]
     confirm: Option<String>,
@@ -37,7 +37,7 @@ pub(crate) struct Promote {
 }
 
 /// Runs `fen cluster promote`.
-pub(crate) fn run(arguments: &Promote, json: bool) -> Result<(), Failure> {
+pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(), Failure> {
     let takeover = block_on(take_over(arguments))?;
     let wire::TakeoverStatus {
         site,
@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &Promote, json: bool) -> Result<(), Failure> {
     })
 }
 
-async fn take_over(arguments: &Promote) -> Result<wire::TakeoverStatus, Failure> {
+async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::TakeoverStatus, Failure> {
     let client = arguments.reach.client()?;
     let status = client.status().await.map_err(failure)?;
     if let (None, Some(takeover)) = (&status.standby, status.takeover) {

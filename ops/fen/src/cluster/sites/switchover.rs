@@ -3,7 +3,7 @@
 //! The primary keeps serving until the standby has caught up and every approval is there. Each step is idempotent, so an
 //! interrupted command is completed by running it again.
 
-use super::fence::{Successor, await_handover, check_switchover, confirm_fence};
+use super::fence::{SuccessorSite, await_handover, check_switchover, confirm_fence};
 use super::{confirm_by_typing, promote};
 use crate::connect::{ClusterArgs, block_on, failure};
 use crate::exit::{Failure, print_stdout};
@@ -21,7 +21,7 @@ use serde_json::json;
 must run the same command within an hour, and the primary serves until then. If the command is interrupted, run it again.
 
 Exit codes: 0 the standby serves and has everything, 1 rejected, 3 a site is unreachable or the switchover is incomplete.")]
-pub(crate) struct Switchover {
+pub(crate) struct SwitchoverArguments {
     /// A client address of the standby. Several, separated by commas, are tried in turn.
     #[arg(long, value_name = "ADDRESS")]
     to: String,
@@ -33,7 +33,7 @@ pub(crate) struct Switchover {
 }
 
 /// Runs `fen cluster switchover`.
-pub(crate) fn run(arguments: &Switchover, json: bool) -> Result<(), Failure> {
+pub(crate) fn run(arguments: &SwitchoverArguments, json: bool) -> Result<(), Failure> {
     let wire::TakeoverStatus { site, cluster, at, feed, term, .. } = block_on(switch_over(arguments))?;
     let at = RestorePoint::format_time(at);
     print_stdout(&if json {
@@ -48,14 +48,14 @@ pub(crate) fn run(arguments: &Switchover, json: bool) -> Result<(), Failure> {
     })
 }
 
-async fn switch_over(arguments: &Switchover) -> Result<wire::TakeoverStatus, Failure> {
+async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::TakeoverStatus, Failure> {
     let primary = arguments.reach.client()?;
     let status = primary.status().await.map_err(failure)?;
     if status.standby.is_some() {
         return Err(Failure::rejected("--endpoint is a standby")
             .help("name the primary with --endpoint, and the standby with --to"));
     }
-    let successor = Successor::connect(&arguments.reach, &arguments.to, &status.cluster_id).await?;
+    let successor = SuccessorSite::connect(&arguments.reach, &arguments.to, &status.cluster_id).await?;
     let takeover = match &successor.takeover {
         Some(takeover) => takeover.clone(),
         None => hand_over(arguments, (&primary, &status), &successor).await?,
@@ -71,9 +71,9 @@ async fn switch_over(arguments: &Switchover) -> Result<wire::TakeoverStatus, Fai
 }
 
 async fn hand_over(
-    arguments: &Switchover,
+    arguments: &SwitchoverArguments,
     (primary, status): (&Client, &wire::StatusReply),
-    successor: &Successor,
+    successor: &SuccessorSite,
 ) -> Result<wire::TakeoverStatus, Failure> {
     let (cluster, standby) = (&status.cluster_id, successor.client.status().await.map_err(failure)?);
     let (site, needs_approval) = (standby.standby.unwrap_or_default().site, standby.access == "closed");

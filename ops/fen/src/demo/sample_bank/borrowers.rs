@@ -86,7 +86,7 @@ pub(super) struct Customer(pub(super) u32);
 
 impl Customer {
     /// Returns a number below `limit` that depends only on the customer and the purpose (SplitMix64).
-    pub(super) fn draw(self, purpose: u32, limit: u32) -> u32 {
+    pub(super) fn pseudorandom_below(self, purpose: u32, limit: u32) -> u32 {
         let mut mixed = (u64::from(self.0) << 32 | u64::from(purpose)).wrapping_add(0x9E37_79B9_7F4A_7C15);
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
         mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
@@ -105,11 +105,14 @@ impl Customer {
         let index = self.0 as usize;
         let (family, given) =
             (FAMILY_NAMES[index % FAMILY_NAMES.len()], GIVEN_NAMES[index % GIVEN_NAMES.len()]);
-        let address = format!("{} {}", 1 + self.draw(1, 180), STREETS[index % STREETS.len()]);
+        let address = format!("{} {}", 1 + self.pseudorandom_below(1, 180), STREETS[index % STREETS.len()]);
         CustomerDetails::default()
             .with(DetailField::Name, &format!("{} {}", family.0, given.0))
             .with(DetailField::OtherName, &format!("{}{}", family.1, given.1))
-            .with(DetailField::Phone, &format!("555 01{:02} {:04}", self.0 % 100, self.draw(2, 10_000)))
+            .with(
+                DetailField::Phone,
+                &format!("555 01{:02} {:04}", self.0 % 100, self.pseudorandom_below(2, 10_000)),
+            )
             .with(DetailField::Address, &address)
     }
 
@@ -123,12 +126,12 @@ impl Customer {
 
     /// Returns the loan officer and the branch.
     pub(super) fn officer(self) -> (&'static str, &'static str) {
-        OFFICERS[self.draw(3, 5) as usize]
+        OFFICERS[self.pseudorandom_below(3, 5) as usize]
     }
 
     /// Returns the amount borrowed, in fen.
     pub(super) fn principal(self) -> u128 {
-        self.product().yuan_min * u128::from(10 + self.draw(4, 31)) * 10
+        self.product().yuan_min * u128::from(10 + self.pseudorandom_below(4, 31)) * 10
     }
 
     /// Returns what the borrower sets aside each week, in fen: slightly more than the instalments need.
@@ -141,12 +144,12 @@ impl Customer {
     /// Returns the weeks after the disbursement in which the borrower has no income. One in 25 never pays again,
     /// and about one in four catches up after a few bad months. The first ten borrowers always pay.
     pub(super) fn bad_weeks(self) -> Range<u32> {
-        let first = 3 + self.draw(5, 26);
+        let first = 3 + self.pseudorandom_below(5, 26);
         match self.0 {
             0..10 => 0..0,
             13 => 4..u32::MAX,
             index if index % 25 == 11 => first..u32::MAX,
-            _ if self.draw(6, 4) == 0 => first..first + 7 + self.draw(7, 9),
+            _ if self.pseudorandom_below(6, 4) == 0 => first..first + 7 + self.pseudorandom_below(7, 9),
             _ => 0..0,
         }
     }

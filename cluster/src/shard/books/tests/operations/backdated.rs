@@ -33,19 +33,19 @@ fn backdated_events_are_validated_in_date_order() {
             let mut fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
             let (case, ledger) =
-                (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.ledger());
+                (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.net_balances());
             assert_eq!(fixture.send(&backdated(*operation)), *expected_status, "{case}");
             fixture.check(&case);
             if *expected_status == "created" && fixture.reverse(*operation, &case) {
-                assert_eq!(fixture.ledger(), ledger, "{case}, reversed");
+                assert_eq!(fixture.net_balances(), ledger, "{case}, reversed");
             }
             // A closed month rejects every kind of event.
             fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
-            assert!(fixture.establish(MonthClosed, *operation));
-            let ledger = fixture.ledger();
+            assert!(fixture.establish_condition(MonthClosed, *operation));
+            let ledger = fixture.net_balances();
             assert_eq!(fixture.send(&backdated(*operation)), "period_is_closed", "{case}");
-            assert_eq!(fixture.ledger(), ledger, "{case}");
+            assert_eq!(fixture.net_balances(), ledger, "{case}");
         }
     }
 }
@@ -70,11 +70,11 @@ fn late_reversal_restores_all_balances() {
             fixture
         });
         assert!(fixture.reverse(operation, &case));
-        assert_eq!(fixture.ledger(), control.ledger(), "{case}");
+        assert_eq!(fixture.net_balances(), control.net_balances(), "{case}");
         for fixture in [&mut fixture, &mut control] {
             fixture.close_through("2026-03-31");
         }
-        assert_eq!(fixture.ledger(), control.ledger(), "{case}, after further day-ends");
+        assert_eq!(fixture.net_balances(), control.net_balances(), "{case}, after further day-ends");
         fixture.check(&case);
     }
 }
@@ -94,8 +94,10 @@ fn reversing_a_sale_refunds_its_discount() {
             fixture.close_through("2026-06-30");
             fixture
         });
-        let earned =
-            fixture.ledger().into_iter().filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
+        let earned = fixture
+            .net_balances()
+            .into_iter()
+            .filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
         assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "some discount has been earned by now");
         let reversal = reversal_request(CustomerAction::SellPart)
             .unwrap()
@@ -104,6 +106,6 @@ fn reversing_a_sale_refunds_its_discount() {
         for fixture in [&mut fixture, &mut control] {
             fixture.close_through("2026-07-02");
         }
-        assert_eq!(fixture.ledger(), control.ledger(), "{layout:?}");
+        assert_eq!(fixture.net_balances(), control.net_balances(), "{layout:?}");
     }
 }

@@ -6,7 +6,7 @@ use super::*;
 use fen_book::reversal::reversal_id;
 
 /// Closes all days through `day` and settles the cross-shard payments that are due.
-fn close(fixture: &mut Fixture, day: &str) {
+fn close_days_through(fixture: &mut Fixture, day: &str) {
     fixture.close_through(day);
     assert_eq!(fixture.pay_for_parts(), None);
     // A chunk ends with the day on which it orders payments.
@@ -36,10 +36,10 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
             r#"{"op":"confirm_receivable","id":5,"debtor_account_id":"SHOP","supplier_account_id":"ANNA","amount":"70",
                 "due_on":"2026-01-25"}"#,
         );
-        close(&mut fixture, "2026-02-10");
+        close_days_through(&mut fixture, "2026-02-10");
         let reversal = pay(reversal_id(paid.id).get(), fixture.shop, fixture.anna, 100);
         assert_eq!(fixture.bank.pay(Transfer { user_data_128: 1, ..reversal }), Status::Created);
-        close(&mut fixture, "2026-03-05");
+        close_days_through(&mut fixture, "2026-03-05");
         assert_eq!(fixture.observe().shop, before - 70, "neither counts as a payment by the shop");
         // The shop was paid on 21 January, and only the bank has posted to its account since.
         assert_eq!(fixture.bank.pay(pay(9, fixture.shop, BANK, 1)), Status::DebitAccountIsDormant);
@@ -57,8 +57,8 @@ fn only_a_void_reopens_an_account_closed_by_a_reservation() {
             let closing = reserve(0, pay(id, anna, shop, 0));
             let closing = Transfer { flags: closing.flags.with(flag), ..closing };
             assert_eq!(fixture.bank.pay(closing), Status::Created);
-            assert_eq!(fixture.bank.pay(end(id + 1, id, Some(0))), status);
-            assert_eq!(fixture.bank.pay(end(id + 2, id, None)), Status::Created);
+            assert_eq!(fixture.bank.pay(post_or_void(id + 1, id, Some(0))), status);
+            assert_eq!(fixture.bank.pay(post_or_void(id + 2, id, None)), Status::Created);
             assert_eq!(fixture.bank.pay(pay(id + 3, anna, shop, 1)), Status::Created);
         }
     });

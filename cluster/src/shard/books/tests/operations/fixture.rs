@@ -9,9 +9,9 @@ use fen_terms::Day;
 use prost::Message;
 
 /// The amount that each operation moves.
-pub(super) const SUM: u128 = 100;
+pub(super) const OPERATION_AMOUNT: u128 = 100;
 /// The dollar amount of an exchange.
-pub(super) const DOLLARS: u128 = 15;
+pub(super) const EXCHANGE_DOLLAR_AMOUNT: u128 = 15;
 /// The bank's dollar account.
 const DOLLAR_POSITION: AccountId = AccountId::new((u64::MAX as u128) << 64 | 3);
 const USD: LedgerCode = LedgerCode::new(840);
@@ -19,8 +19,8 @@ const DAY: &str = "2026-01-20";
 
 /// The ids of the prerequisite and of the operation under test. Circumstances use the ids that follow the
 /// former.
-pub(super) const BEFORE: u128 = 1_000;
-pub(super) const NOW: u128 = 2_000;
+pub(super) const PREREQUISITE_ID: u128 = 1_000;
+pub(super) const TESTED_OPERATION_ID: u128 = 2_000;
 
 /// The observable state after an operation.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -71,7 +71,7 @@ impl Fixture {
     /// Creates the bank. `moves` selects whether Anna or the other customers move to the second shard.
     pub(super) fn new(layout: Topology, moves: bool) -> Self {
         let mut bank = Bank::new();
-        bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
+        bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
         let customers_moving =
             |moves: bool| (0..CUSTOMERS).map(customer).filter(move |id| moving_slots().holds(*id) == moves);
         let (anna, mut others) = (customers_moving(moves).next().unwrap(), customers_moving(!moves));
@@ -101,12 +101,12 @@ impl Fixture {
         self.bank.loans(None, &format!(r#"{{"op":"day_end","through":"{day}"}}"#));
     }
 
-    fn dollars(&self) -> AccountId {
+    fn dollar_account(&self) -> AccountId {
         AccountId::new(self.anna.get() + 9)
     }
 
     /// Returns the net balance of every account across all shards, omitting zero balances.
-    pub(super) fn ledger(&self) -> BTreeMap<AccountId, i128> {
+    pub(super) fn net_balances(&self) -> BTreeMap<AccountId, i128> {
         let mut ledger = BTreeMap::new();
         for account in self.bank.shards.iter().flat_map(ShardLedger::accounts) {
             let sum = |amount: Amount| i128::try_from(amount.get()).unwrap();
@@ -121,14 +121,14 @@ impl Fixture {
     pub(super) fn parse(&self, line: &str) -> ExecCommand {
         let accounts = [
             ("DOLLAR_POSITION", DOLLAR_POSITION),
-            ("DOLLARS", self.dollars()),
+            ("DOLLARS", self.dollar_account()),
             ("ANNA", self.anna),
             ("SECOND", self.second),
             ("THIRD", AccountId::new(self.anna.get() + 2)),
             ("SHOP", self.shop),
             ("MILL", self.mill),
             ("BANK", BANK),
-            ("POOL", POOL),
+            ("POOL", NO_OVERDRAFT_BANK_ACCOUNT),
         ];
         let line = line.replace("HASH", &"0f".repeat(32));
         let line = accounts.iter().fold(line, |line, (name, id)| line.replace(name, &id.to_string()));
@@ -139,7 +139,7 @@ impl Fixture {
     /// Routes a line with one event as a gateway would, and returns the status that the client receives.
     #[allow(clippy::wildcard_enum_match_arm, reason = "every line in the table is one of these commands")]
     pub(super) fn send(&mut self, line: &str) -> &'static str {
-        let home = self.bank.home(self.anna);
+        let home = self.bank.home_shard_index(self.anna);
         let all_shards = 0..self.bank.shards.len();
         match self.parse(line) {
             ExecCommand::CreateTransfers(events) if events.len() == 1 => self.bank.pay(events[0]).name(),
@@ -210,7 +210,7 @@ impl Fixture {
         let shards = if commands[0].act.is_bank_wide() {
             0..self.bank.shards.len()
         } else {
-            let home = self.bank.home(commands[0].account_id);
+            let home = self.bank.home_shard_index(commands[0].account_id);
             home..home + 1
         };
         self.mark_holders(&mut commands, shards.start);
@@ -227,7 +227,7 @@ impl Fixture {
         };
         let is_elsewhere = |holder: AccountId| {
             let is_customer = fen_book::home::home(holder) != fen_book::home::Home::Everywhere;
-            is_customer && self.bank.home(holder) != debtor_shard
+            is_customer && self.bank.home_shard_index(holder) != debtor_shard
         };
         match operation {
             ReceivableAction::Confirm { supplier, is_elsewhere: mark, .. } => {
@@ -265,7 +265,7 @@ impl Fixture {
             act: AgreementAction::Receivable(command),
         };
         let body = AgreementCommand::Orders(vec![command]).encode();
-        let debtor_shard = self.bank.home(self.mill);
+        let debtor_shard = self.bank.home_shard_index(self.mill);
         self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body)
     }
 
@@ -274,7 +274,7 @@ impl Fixture {
         let ExecCommand::Agreements(_, mut commands) = self.parse(line) else {
             panic!("{line} is not an agreement command")
         };
-        let debtor_shard = self.bank.home(commands[0].account_id);
+        let debtor_shard = self.bank.home_shard_index(commands[0].account_id);
         self.mark_holders(&mut commands, debtor_shard);
         let body = AgreementCommand::Orders(commands).encode();
         assert_eq!(self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body), "created");
@@ -298,24 +298,25 @@ impl Fixture {
 
     /// Returns the observable state in yuan. Limits in another currency would count the payments in that
     /// currency instead.
-    pub(super) fn observe_in_yuan(&mut self, circumstance: Condition) -> Observation {
-        if circumstance != Condition::LimitsInDollars {
+    pub(super) fn observe_in_yuan(&mut self, circumstance: CustomerCondition) -> Observation {
+        if circumstance != CustomerCondition::LimitsInDollars {
             return self.observe();
         }
         self.set_record("");
         let observation = self.observe();
-        self.establish(circumstance, CustomerAction::Pay);
+        self.establish_condition(circumstance, CustomerAction::Pay);
         observation
     }
 
     pub(super) fn observe(&self) -> Observation {
-        let sum = |account| self.bank.sum(account).map(|sum| i128::try_from(sum).unwrap());
+        let sum =
+            |account| self.bank.sum_balances_across_shards(account).map(|sum| i128::try_from(sum).unwrap());
         let net = |account| {
             let [_, debits, _, credits] = sum(account);
             credits - debits
         };
         let signed = |sum: u128| i128::try_from(sum).unwrap();
-        let home = self.bank.home(self.anna);
+        let home = self.bank.home_shard_index(self.anna);
         let (agreements, record) = self.bank.shards[home].shard().book().agreed_on(self.anna).unwrap();
         let claims = self.bank.shards.iter().flat_map(|books| books.shard().book().receivables_of(self.anna));
         let parts = claims.flat_map(|claim| claim.holdings);
@@ -325,7 +326,7 @@ impl Fixture {
             second: net(self.second),
             shop: net(self.shop),
             bank: net(BANK),
-            dollars: net(self.dollars()),
+            dollars: net(self.dollar_account()),
             reserved: sum(self.anna)[0],
             used: signed(record.unwrap().spent_on(Day::parse("2026-12-31").unwrap()).1),
             spent: (signed(agreements.spent), i128::from(agreements.payments)),
@@ -350,8 +351,8 @@ impl Fixture {
 
     /// Withdraws all of Anna's unreserved funds.
     fn withdraw_all(&mut self) {
-        let [pending, debits, _, credits] = self.bank.sum(self.anna);
-        let all = pay(BEFORE + 1, self.anna, BANK, credits - debits - pending);
+        let [pending, debits, _, credits] = self.bank.sum_balances_across_shards(self.anna);
+        let all = pay(PREREQUISITE_ID + 1, self.anna, BANK, credits - debits - pending);
         assert_eq!(self.bank.pay(all), Status::Created);
     }
 
@@ -361,13 +362,17 @@ impl Fixture {
 
     /// Establishes a circumstance. Returns `false` if the rules forbid it because it would strand something
     /// that is still open.
-    pub(super) fn establish(&mut self, circumstance: Condition, operation: CustomerAction) -> bool {
+    pub(super) fn establish_condition(
+        &mut self,
+        circumstance: CustomerCondition,
+        operation: CustomerAction,
+    ) -> bool {
         match circumstance {
-            Condition::Unrestricted => {}
-            Condition::DaysClosedAtOnce => self.close_through("2026-02-15"),
+            CustomerCondition::Unrestricted => {}
+            CustomerCondition::DaysClosedAtOnce => self.close_through("2026-02-15"),
             MonthClosed => self.send_ok(r#"{"op":"close_period","through":"2025-12-31"}"#),
             AccountClosed => {
-                let closes = pay(BEFORE + 2, self.anna, BANK, 0);
+                let closes = pay(PREREQUISITE_ID + 2, self.anna, BANK, 0);
                 let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
                 assert_eq!(self.bank.pay(Transfer { flags, ..closes }), Status::Created);
             }
@@ -377,17 +382,19 @@ impl Fixture {
             Deceased => self.set_record(r#","state":"deceased""#),
             Held => self.send_ok(r#"{"op":"hold","account_id":"ANNA","reference":5}"#),
             Empty => self.withdraw_all(),
-            Condition::Overdrawn => {
+            CustomerCondition::Overdrawn => {
                 self.allow_overdraft();
                 self.withdraw_all();
-                assert_eq!(self.bank.pay(pay(BEFORE + 3, self.anna, BANK, 50)), Status::Created);
+                assert_eq!(self.bank.pay(pay(PREREQUISITE_ID + 3, self.anna, BANK, 50)), Status::Created);
             }
             AtOwedMax => {
                 self.allow_overdraft();
                 self.withdraw_all();
                 self.set_record(r#","owed_max":"1""#);
             }
-            Condition::LimitsInDollars => self.set_record(r#","ledger":840,"day_max":"1","year_max":"1""#),
+            CustomerCondition::LimitsInDollars => {
+                self.set_record(r#","ledger":840,"day_max":"1","year_max":"1""#)
+            }
             AtDayMax => self.set_record(r#","day_max":"1""#),
             AtBalanceMax => self.set_record(r#","balance_max":"1""#),
             AtTotalMax => self.send_ok(r#"{"op":"set_rule","account_id":"ANNA","total_max":"1"}"#),
@@ -399,8 +406,9 @@ impl Fixture {
     /// names the obstacle.
     #[allow(clippy::wildcard_enum_match_arm, reason = "the other operations leave nothing open")]
     fn close_anna(&mut self, operation: CustomerAction) -> bool {
-        const CLOSE: &str = r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
-        assert!(self.send(CLOSE).starts_with("customer_has_a_"), "Anna still has a balance");
+        const CLOSE_CUSTOMER_REQUEST: &str =
+            r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
+        assert!(self.send(CLOSE_CUSTOMER_REQUEST).starts_with("customer_has_a_"), "Anna still has a balance");
         self.withdraw_all();
         let obstacle = match operation {
             CustomerAction::Post
@@ -420,7 +428,7 @@ impl Fixture {
             _ => None,
         };
         if obstacle != Some("customer_has_a_balance") {
-            assert!(obstacle.is_some() || self.send(CLOSE) == "customer_has_a_deposit");
+            assert!(obstacle.is_some() || self.send(CLOSE_CUSTOMER_REQUEST) == "customer_has_a_deposit");
             self.send_ok(r#"{"op":"close_deposit","account_id":"ANNA"}"#);
         }
         let Some(expected_status) = obstacle else {
@@ -429,7 +437,7 @@ impl Fixture {
         };
         // A receivable whose debtor is on another shard is known only there, so the gateway queries for it.
         if expected_status != "customer_has_a_receivable" || self.bank.shards.len() == 1 {
-            assert_eq!(self.send(CLOSE), expected_status, "{operation:?}");
+            assert_eq!(self.send(CLOSE_CUSTOMER_REQUEST), expected_status, "{operation:?}");
         }
         false
     }
@@ -454,7 +462,7 @@ impl Fixture {
     pub(super) fn check(&self, case: &str) {
         for books in &self.bank.shards {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new(), "{case}");
-            history_views::check(books, &[self.anna, self.second, self.shop, self.mill], case);
+            history_views::check_history_views(books, &[self.anna, self.second, self.shop, self.mill], case);
         }
     }
 }

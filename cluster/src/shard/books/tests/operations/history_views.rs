@@ -51,7 +51,7 @@ fn moved_amount(record: &Transfer) -> i128 {
 
 /// Checks everything that a shard reports against its balances, including the statements of the given
 /// customers.
-pub(super) fn check(books: &ShardLedger, customers: &[AccountId], cell: &str) {
+pub(super) fn check_history_views(books: &ShardLedger, customers: &[AccountId], cell: &str) {
     let book = books.shard().book();
     let feed_totals = feed_movements(books);
     for account in accounts(book) {

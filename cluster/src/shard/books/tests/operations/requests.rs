@@ -1,10 +1,10 @@
 //! The request for each operation, in the JSON of `fen exec`: its prerequisites, the operation itself, and
 //! its reversal.
 //!
-//! [`of_command`], [`of_agreement`] and [`of_loan_event`] map everything that the log can carry to
+//! [`actions_for_command`], [`actions_for_agreement`] and [`of_loan_event`] map everything that the log can carry to
 //! operations, so a new command or event does not compile until it is listed there.
 
-use super::fixture::{BEFORE, DOLLARS, NOW, SUM};
+use super::fixture::{EXCHANGE_DOLLAR_AMOUNT, OPERATION_AMOUNT, PREREQUISITE_ID, TESTED_OPERATION_ID};
 use super::*;
 use fen_book::agreement::command::AgreementAction;
 use fen_book::loan::order::LoanAction;
@@ -13,7 +13,7 @@ use fen_book::reversal::reversal_id;
 use fen_terms::Day;
 
 /// Returns the operations that exercise a command.
-fn of_command(command: &Command<'_>) -> &'static [CustomerAction] {
+fn actions_for_command(command: &Command<'_>) -> &'static [CustomerAction] {
     match command {
         Command::CreateTransfers(_) | Command::CreateTransfersWithBalances(_) => &[
             CustomerAction::Pay,
@@ -44,7 +44,7 @@ fn of_command(command: &Command<'_>) -> &'static [CustomerAction] {
     }
 }
 
-fn of_agreement(operation: &AgreementAction) -> &'static [CustomerAction] {
+fn actions_for_agreement(operation: &AgreementAction) -> &'static [CustomerAction] {
     match operation {
         AgreementAction::OpenDeposit { .. } => &[CustomerAction::OpenDeposit],
         AgreementAction::CloseDeposit => &[CustomerAction::CloseDeposit],
@@ -103,21 +103,22 @@ fn of_loan_event(operation: &LoanAction) -> &'static [CustomerAction] {
 
 /// Returns the requests that set up an operation's prerequisites, in execution order.
 pub(super) fn prerequisites(operation: CustomerAction) -> Vec<String> {
-    let paid = || pay(BEFORE, "ANNA", "SHOP", "");
-    let reserved =
-        |seconds: u32| pay(BEFORE, "ANNA", "SHOP", &format!(r#","flags":["pending"],"timeout":{seconds}"#));
-    let annas_claim = || claim(70, "MILL", "ANNA");
-    let shops_claim = || claim(71, "MILL", "SHOP");
+    let paid = || pay(PREREQUISITE_ID, "ANNA", "SHOP", "");
+    let reserved = |seconds: u32| {
+        pay(PREREQUISITE_ID, "ANNA", "SHOP", &format!(r#","flags":["pending"],"timeout":{seconds}"#))
+    };
+    let annas_claim = || confirm_receivable_request(70, "MILL", "ANNA");
+    let shops_claim = || confirm_receivable_request(71, "MILL", "SHOP");
     let open_second_deposit = || r#"{"op":"open_deposit","account_id":"SECOND","product_id":300}"#.to_owned();
-    let repaid = || loan(BEFORE, "repay", r#""amount":"100""#);
+    let repaid = || loan_event_request(PREREQUISITE_ID, "repay", r#""amount":"100""#);
     match operation {
         CustomerAction::Post | CustomerAction::PostChain | CustomerAction::Void => vec![reserved(0)],
         CustomerAction::Lapse => vec![reserved(50)],
         CustomerAction::TakeBackPayment | CustomerAction::ValueTransfer => vec![paid()],
         CustomerAction::BuyPart => vec![shops_claim()],
-        CustomerAction::TakeBackPurchase => vec![shops_claim(), sale(BEFORE, 71, "SHOP", "ANNA")],
+        CustomerAction::TakeBackPurchase => vec![shops_claim(), sale(PREREQUISITE_ID, 71, "SHOP", "ANNA")],
         CustomerAction::SellPart | CustomerAction::PassPart => vec![annas_claim()],
-        CustomerAction::TakeBackSale => vec![annas_claim(), sale(BEFORE, 70, "ANNA", "BANK")],
+        CustomerAction::TakeBackSale => vec![annas_claim(), sale(PREREQUISITE_ID, 70, "ANNA", "BANK")],
         CustomerAction::Repay
         | CustomerAction::RepayLate
         | CustomerAction::Prepay
@@ -132,9 +133,14 @@ pub(super) fn prerequisites(operation: CustomerAction) -> Vec<String> {
             vec![disbursement().replacen('{', r#"{"first_due_on":"2027-01-05","#, 1)]
         }
         CustomerAction::TakeBackRepayment | CustomerAction::ChargeBack => vec![disbursement(), repaid()],
-        CustomerAction::Refund => vec![disbursement(), loan(BEFORE, "repay", r#""amount":"20000""#)],
-        CustomerAction::Recover => vec![disbursement(), loan(BEFORE, "write_off", "")],
-        CustomerAction::Waive => vec![disbursement(), loan(BEFORE, "charge", r#""kind":"fee","amount":"5""#)],
+        CustomerAction::Refund => {
+            vec![disbursement(), loan_event_request(PREREQUISITE_ID, "repay", r#""amount":"20000""#)]
+        }
+        CustomerAction::Recover => vec![disbursement(), loan_event_request(PREREQUISITE_ID, "write_off", "")],
+        CustomerAction::Waive => vec![
+            disbursement(),
+            loan_event_request(PREREQUISITE_ID, "charge", r#""kind":"fee","amount":"5""#),
+        ],
         CustomerAction::SetSweep => vec![open_second_deposit()],
         CustomerAction::EndSweep => vec![open_second_deposit(), request_for(CustomerAction::SetSweep)],
         CustomerAction::Pay
@@ -173,42 +179,73 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
     let hundred = r#""amount":"100""#;
     let backdated_day = Day::parse("2025-12-20").unwrap().number().cast_unsigned();
     let line = match operation {
-        CustomerAction::Pay => return pay(NOW, "ANNA", "SHOP", ""),
-        CustomerAction::MoveOwn => return pay(NOW, "ANNA", "SECOND", ""),
-        CustomerAction::Withdraw => return pay(NOW, "ANNA", "BANK", ""),
+        CustomerAction::Pay => return pay(TESTED_OPERATION_ID, "ANNA", "SHOP", ""),
+        CustomerAction::MoveOwn => return pay(TESTED_OPERATION_ID, "ANNA", "SECOND", ""),
+        CustomerAction::Withdraw => return pay(TESTED_OPERATION_ID, "ANNA", "BANK", ""),
         CustomerAction::Exchange => {
-            return exchange([NOW, NOW + 1], ["ANNA", "BANK", "DOLLAR_POSITION", "DOLLARS"], ["", ""]);
+            return exchange(
+                [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1],
+                ["ANNA", "BANK", "DOLLAR_POSITION", "DOLLARS"],
+                ["", ""],
+            );
         }
-        CustomerAction::Reserve => return pay(NOW, "ANNA", "SHOP", r#","flags":["pending"]"#),
-        CustomerAction::BuyPart => return sale(NOW, 71, "SHOP", "ANNA"),
-        CustomerAction::PaidByBank => return pay(NOW, "BANK", "ANNA", ""),
-        CustomerAction::PaidByShop => return pay(NOW, "SHOP", "ANNA", ""),
-        CustomerAction::SellPart => return sale(NOW, 70, "ANNA", "BANK"),
+        CustomerAction::Reserve => {
+            return pay(TESTED_OPERATION_ID, "ANNA", "SHOP", r#","flags":["pending"]"#);
+        }
+        CustomerAction::BuyPart => return sale(TESTED_OPERATION_ID, 71, "SHOP", "ANNA"),
+        CustomerAction::PaidByBank => return pay(TESTED_OPERATION_ID, "BANK", "ANNA", ""),
+        CustomerAction::PaidByShop => return pay(TESTED_OPERATION_ID, "SHOP", "ANNA", ""),
+        CustomerAction::SellPart => return sale(TESTED_OPERATION_ID, 70, "ANNA", "BANK"),
         CustomerAction::EnterLate => {
-            return pay(NOW, "BANK", "POOL", &format!(r#","code":9903,"user_data_32":{backdated_day}"#))
-                .replace(r#""code":1,"#, "");
+            return pay(
+                TESTED_OPERATION_ID,
+                "BANK",
+                "POOL",
+                &format!(r#","code":9903,"user_data_32":{backdated_day}"#),
+            )
+            .replace(r#""code":1,"#, "");
         }
-        CustomerAction::TakeBackPayment => return reverse_payment(BEFORE, "ANNA", "SHOP"),
-        CustomerAction::TakeBackPurchase => return sale(reversal(BEFORE), 71, "ANNA", "SHOP"),
-        CustomerAction::TakeBackSale => return sale(reversal(BEFORE), 70, "BANK", "ANNA"),
-        CustomerAction::TakeBackRepayment => return loan(NOW, "reverse", r#""event_id":"1000""#),
-        CustomerAction::Repay | CustomerAction::RepayAhead => return loan(NOW, "repay", hundred),
+        CustomerAction::TakeBackPayment => return reverse_payment(PREREQUISITE_ID, "ANNA", "SHOP"),
+        CustomerAction::TakeBackPurchase => return sale(reversal_id_of(PREREQUISITE_ID), 71, "ANNA", "SHOP"),
+        CustomerAction::TakeBackSale => return sale(reversal_id_of(PREREQUISITE_ID), 70, "BANK", "ANNA"),
+        CustomerAction::TakeBackRepayment => {
+            return loan_event_request(TESTED_OPERATION_ID, "reverse", r#""event_id":"1000""#);
+        }
+        CustomerAction::Repay | CustomerAction::RepayAhead => {
+            return loan_event_request(TESTED_OPERATION_ID, "repay", hundred);
+        }
         CustomerAction::RepayLate => {
-            return loan(NOW, "repay", r#""amount":"100","effective_on":"2025-12-20""#);
+            return loan_event_request(
+                TESTED_OPERATION_ID,
+                "repay",
+                r#""amount":"100","effective_on":"2025-12-20""#,
+            );
         }
-        CustomerAction::Prepay => return loan(NOW, "prepay", hundred),
-        CustomerAction::Recover => return loan(NOW, "recover", hundred),
-        CustomerAction::ChargeBack => return loan(NOW, "chargeback", hundred),
-        CustomerAction::Refund => return loan(NOW, "refund", hundred),
-        CustomerAction::Charge => return loan(NOW, "charge", r#""kind":"fee","amount":"5""#),
-        CustomerAction::Waive => return loan(NOW, "waive", r#""kind":"fee","amount":"5""#),
-        CustomerAction::Reschedule => return loan(NOW, "reschedule", r#""periods":8"#),
-        CustomerAction::ChargeOff => return loan(NOW, "charge_off", ""),
-        CustomerAction::WriteOff => return loan(NOW, "write_off", ""),
-        CustomerAction::WaiveDebt => return loan(NOW, "waive_debt", r#""kind":"principal","amount":"5""#),
-        CustomerAction::SettleLoan => return loan(NOW, "settle", hundred),
-        CustomerAction::SellLoan => return loan(NOW, "sell", r#""owner":"4""#),
-        CustomerAction::ConfirmClaim => return claim(72, "ANNA", "SHOP"),
+        CustomerAction::Prepay => return loan_event_request(TESTED_OPERATION_ID, "prepay", hundred),
+        CustomerAction::Recover => return loan_event_request(TESTED_OPERATION_ID, "recover", hundred),
+        CustomerAction::ChargeBack => return loan_event_request(TESTED_OPERATION_ID, "chargeback", hundred),
+        CustomerAction::Refund => return loan_event_request(TESTED_OPERATION_ID, "refund", hundred),
+        CustomerAction::Charge => {
+            return loan_event_request(TESTED_OPERATION_ID, "charge", r#""kind":"fee","amount":"5""#);
+        }
+        CustomerAction::Waive => {
+            return loan_event_request(TESTED_OPERATION_ID, "waive", r#""kind":"fee","amount":"5""#);
+        }
+        CustomerAction::Reschedule => {
+            return loan_event_request(TESTED_OPERATION_ID, "reschedule", r#""periods":8"#);
+        }
+        CustomerAction::ChargeOff => return loan_event_request(TESTED_OPERATION_ID, "charge_off", ""),
+        CustomerAction::WriteOff => return loan_event_request(TESTED_OPERATION_ID, "write_off", ""),
+        CustomerAction::WaiveDebt => {
+            return loan_event_request(
+                TESTED_OPERATION_ID,
+                "waive_debt",
+                r#""kind":"principal","amount":"5""#,
+            );
+        }
+        CustomerAction::SettleLoan => return loan_event_request(TESTED_OPERATION_ID, "settle", hundred),
+        CustomerAction::SellLoan => return loan_event_request(TESTED_OPERATION_ID, "sell", r#""owner":"4""#),
+        CustomerAction::ConfirmClaim => return confirm_receivable_request(72, "ANNA", "SHOP"),
         CustomerAction::Lend => {
             r#"{"op":"disburse","id":"2000","loan_id":"901","product_id":"8","account_id":"ANNA","amount":"100"}"#
         }
@@ -273,22 +310,27 @@ pub(super) fn request_for(operation: CustomerAction) -> String {
 pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
     Some(match operation {
         CustomerAction::Pay | CustomerAction::Post | CustomerAction::PostChain => {
-            reverse_payment(NOW, "ANNA", "SHOP")
+            reverse_payment(TESTED_OPERATION_ID, "ANNA", "SHOP")
         }
-        CustomerAction::MoveOwn => reverse_payment(NOW, "ANNA", "SECOND"),
-        CustomerAction::Withdraw => reverse_payment(NOW, "ANNA", "BANK"),
+        CustomerAction::MoveOwn => reverse_payment(TESTED_OPERATION_ID, "ANNA", "SECOND"),
+        CustomerAction::Withdraw => reverse_payment(TESTED_OPERATION_ID, "ANNA", "BANK"),
         CustomerAction::Exchange => {
-            let references = [NOW, NOW + 1].map(|paid| format!(r#","user_data_128":"{paid}""#));
+            let references = [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1]
+                .map(|paid| format!(r#","user_data_128":"{paid}""#));
             let parties = ["BANK", "ANNA", "DOLLARS", "DOLLAR_POSITION"];
-            exchange([NOW, NOW + 1].map(reversal), parties, [&references[0], &references[1]])
+            exchange(
+                [TESTED_OPERATION_ID, TESTED_OPERATION_ID + 1].map(reversal_id_of),
+                parties,
+                [&references[0], &references[1]],
+            )
         }
-        CustomerAction::PaidByBank => reverse_payment(NOW, "BANK", "ANNA"),
-        CustomerAction::PaidByShop => reverse_payment(NOW, "SHOP", "ANNA"),
-        CustomerAction::OpenWithBalance => reverse_payment(NOW, "BANK", "THIRD"),
-        CustomerAction::BuyPart => sale(reversal(NOW), 71, "ANNA", "SHOP"),
-        CustomerAction::SellPart => sale(reversal(NOW), 70, "BANK", "ANNA"),
+        CustomerAction::PaidByBank => reverse_payment(TESTED_OPERATION_ID, "BANK", "ANNA"),
+        CustomerAction::PaidByShop => reverse_payment(TESTED_OPERATION_ID, "SHOP", "ANNA"),
+        CustomerAction::OpenWithBalance => reverse_payment(TESTED_OPERATION_ID, "BANK", "THIRD"),
+        CustomerAction::BuyPart => sale(reversal_id_of(TESTED_OPERATION_ID), 71, "ANNA", "SHOP"),
+        CustomerAction::SellPart => sale(reversal_id_of(TESTED_OPERATION_ID), 70, "BANK", "ANNA"),
         CustomerAction::Lend | CustomerAction::LendLate => {
-            loan(3_001, "reverse", r#""event_id":"2000""#).replace("\"900\"", "\"901\"")
+            loan_event_request(3_001, "reverse", r#""event_id":"2000""#).replace("\"900\"", "\"901\"")
         }
         CustomerAction::ChargeBack
         | CustomerAction::Refund
@@ -297,21 +339,21 @@ pub(super) fn reversal_request(operation: CustomerAction) -> Option<String> {
         | CustomerAction::RepayAhead
         | CustomerAction::Prepay
         | CustomerAction::SettleLoan
-        | CustomerAction::Recover => loan(3_001, "reverse", r#""event_id":"2000""#),
+        | CustomerAction::Recover => loan_event_request(3_001, "reverse", r#""event_id":"2000""#),
         // A backdated entry is corrected by another entry, a reservation is released, a reversal is final,
         // and an operation that moves no money is undone by a new command.
         _ => return None,
     })
 }
 
-fn reversal(payment: u128) -> u128 {
+fn reversal_id_of(payment: u128) -> u128 {
     reversal_id(TransferId::new(payment)).get()
 }
 
 fn pay(id: u128, from: &str, to: &str, extra_fields: &str) -> String {
     format!(
         r#"{{"op":"create_transfers","events":[{{"id":"{id}","debit_account_id":"{from}","credit_account_id":"{to}",
-            "amount":"{SUM}","ledger":156,"code":1{extra_fields}}}]}}"#
+            "amount":"{OPERATION_AMOUNT}","ledger":156,"code":1{extra_fields}}}]}}"#
     )
 }
 
@@ -320,18 +362,18 @@ fn pay(id: u128, from: &str, to: &str, extra_fields: &str) -> String {
 fn exchange(ids: [u128; 2], [payer, payee, from, to]: [&str; 4], extra_fields: [&str; 2]) -> String {
     format!(
         r#"{{"op":"create_transfers","events":[
-            {{"id":"{}","debit_account_id":"{payer}","credit_account_id":"{payee}","amount":"{SUM}","ledger":156,"code":1,"flags":["linked"]{}}},
-            {{"id":"{}","debit_account_id":"{from}","credit_account_id":"{to}","amount":"{DOLLARS}","ledger":840,"code":1{}}}]}}"#,
+            {{"id":"{}","debit_account_id":"{payer}","credit_account_id":"{payee}","amount":"{OPERATION_AMOUNT}","ledger":156,"code":1,"flags":["linked"]{}}},
+            {{"id":"{}","debit_account_id":"{from}","credit_account_id":"{to}","amount":"{EXCHANGE_DOLLAR_AMOUNT}","ledger":840,"code":1{}}}]}}"#,
         ids[0], extra_fields[0], ids[1], extra_fields[1]
     )
 }
 
 /// Builds a payment's reversal, as `fen reverse` does.
 fn reverse_payment(payment: u128, from: &str, to: &str) -> String {
-    pay(reversal(payment), to, from, &format!(r#","user_data_128":"{payment}""#))
+    pay(reversal_id_of(payment), to, from, &format!(r#","user_data_128":"{payment}""#))
 }
 
-fn claim(id: u128, debtor: &str, supplier: &str) -> String {
+fn confirm_receivable_request(id: u128, debtor: &str, supplier: &str) -> String {
     format!(
         r#"{{"op":"confirm_receivable","id":"{id}","debtor_account_id":"{debtor}","supplier_account_id":"{supplier}",
             "amount":"1000","due_on":"2026-12-31"}}"#
@@ -342,7 +384,7 @@ fn claim(id: u128, debtor: &str, supplier: &str) -> String {
 fn sale(id: u128, receivable: u128, from: &str, to: &str) -> String {
     format!(
         r#"{{"op":"sell_receivable","id":"{id}","receivable_id":"{receivable}","debtor_account_id":"MILL",
-            "from_account_id":"{from}","to_account_id":"{to}","amount":"{SUM}","price":"{SUM}"}}"#
+            "from_account_id":"{from}","to_account_id":"{to}","amount":"{OPERATION_AMOUNT}","price":"{OPERATION_AMOUNT}"}}"#
     )
 }
 
@@ -352,7 +394,7 @@ fn disbursement() -> String {
         .to_owned()
 }
 
-fn loan(id: u128, event: &str, fields: &str) -> String {
+fn loan_event_request(id: u128, event: &str, fields: &str) -> String {
     let comma = if fields.is_empty() { "" } else { "," };
     format!(r#"{{"op":"{event}","id":"{id}","loan_id":"900"{comma}{fields}}}"#)
 }
@@ -363,13 +405,21 @@ fn every_request_maps_to_its_operation() {
     let fixture = Fixture::new(Topology::OneBook, false);
     for operation in ACTIONS {
         let mapped: Vec<CustomerAction> = match fixture.parse(&request_for(*operation)) {
-            _ if *operation == CustomerAction::Lapse => of_command(&Command::Pulse).to_vec(),
-            ExecCommand::CreateTransfers(events) => of_command(&Command::CreateTransfers(&events)).to_vec(),
-            ExecCommand::CreateAccounts(events) => of_command(&Command::CreateAccounts(&events)).to_vec(),
-            ExecCommand::OpenAccounts(events) => of_command(&Command::OpenAccounts(&events)).to_vec(),
-            ExecCommand::SetLimits(events) => of_command(&Command::SetLimits(&events)).to_vec(),
-            ExecCommand::PostPendingChains(events) => of_command(&Command::EndChains(&events)).to_vec(),
-            ExecCommand::Agreements(_, commands) => of_agreement(&commands[0].act).to_vec(),
+            _ if *operation == CustomerAction::Lapse => actions_for_command(&Command::Pulse).to_vec(),
+            ExecCommand::CreateTransfers(events) => {
+                actions_for_command(&Command::CreateTransfers(&events)).to_vec()
+            }
+            ExecCommand::CreateAccounts(events) => {
+                actions_for_command(&Command::CreateAccounts(&events)).to_vec()
+            }
+            ExecCommand::OpenAccounts(events) => {
+                actions_for_command(&Command::OpenAccounts(&events)).to_vec()
+            }
+            ExecCommand::SetLimits(events) => actions_for_command(&Command::SetLimits(&events)).to_vec(),
+            ExecCommand::PostPendingChains(events) => {
+                actions_for_command(&Command::EndChains(&events)).to_vec()
+            }
+            ExecCommand::Agreements(_, commands) => actions_for_agreement(&commands[0].act).to_vec(),
             ExecCommand::Loans(_, events) => of_loan_event(&events[0].clone().into_command().act).to_vec(),
             other => panic!("{operation:?}: {other:?}"),
         };

@@ -1,7 +1,7 @@
 //! Operations in sequence or in combination: retried later, sent twice in one batch, in a linked chain, or
 //! continued on another shard.
 
-use super::fixture::{BEFORE, NOW};
+use super::fixture::{PREREQUISITE_ID, TESTED_OPERATION_ID};
 use super::requests::request_for;
 use super::*;
 use fen_api::wire;
@@ -21,14 +21,21 @@ fn reversal_of(paid: &Transfer) -> Transfer {
 fn failed_reversal_succeeds_once_funds_are_available() {
     for layout in [Topology::OneBook, Topology::TwoShards] {
         let mut fixture = Fixture::new(layout, true);
-        let (paid, before) = (pay(BEFORE, fixture.anna, fixture.shop, SUM), fixture.observe());
+        let (paid, before) =
+            (pay(PREREQUISITE_ID, fixture.anna, fixture.shop, OPERATION_AMOUNT), fixture.observe());
         assert_eq!(fixture.bank.pay(paid), Status::Created);
-        let all = fixture.bank.sum(fixture.shop);
-        assert_eq!(fixture.bank.pay(pay(BEFORE + 1, fixture.shop, BANK, all[3] - all[1])), Status::Created);
+        let all = fixture.bank.sum_balances_across_shards(fixture.shop);
+        assert_eq!(
+            fixture.bank.pay(pay(PREREQUISITE_ID + 1, fixture.shop, BANK, all[3] - all[1])),
+            Status::Created
+        );
         let first = reversal_of(&paid);
         assert_eq!(fixture.bank.pay(first), Status::ExceedsCredits);
         assert_eq!(fixture.bank.pay(first), Status::IdAlreadyFailed);
-        assert_eq!(fixture.bank.pay(pay(BEFORE + 2, BANK, fixture.shop, all[3] - all[1])), Status::Created);
+        assert_eq!(
+            fixture.bank.pay(pay(PREREQUISITE_ID + 2, BANK, fixture.shop, all[3] - all[1])),
+            Status::Created
+        );
         let next = Transfer { id: further_reversal_id(paid.id, 1), user_data_64: 1, ..first };
         for expected in [Status::Created, Status::Exists] {
             assert_eq!(fixture.bank.pay(next), expected, "{layout:?}");
@@ -49,15 +56,15 @@ fn spending_rule_remainder_is_paid_across_shards() {
         assert_eq!(fixture.send(rule), "exists");
         let before = fixture.observe();
         fixture.close_through("2026-01-22");
-        let home = fixture.bank.home(fixture.anna);
+        let home = fixture.bank.home_shard_index(fixture.anna);
         let remainders = fixture.bank.shards[home].shard().book().remainder_payments(10);
         assert_eq!(remainders.len(), 1);
         for _twice in 0..2 {
             let sent = steps::mark_cross_shard(
                 &steps::mark_ledger_initiated(&remainders[0]),
-                number(fixture.bank.home(fixture.shop)),
+                shard_number(fixture.bank.home_shard_index(fixture.shop)),
             );
-            fixture.bank.apply(home, kind::OUT, sent.as_bytes());
+            fixture.bank.apply(home, kind::RESERVE_ON_SOURCE, sent.as_bytes());
             fixture.bank.settle();
             let after = fixture.observe();
             assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
@@ -118,7 +125,7 @@ fn duplicate_event_in_a_batch_is_applied_once() {
         let mut fixture = Fixture::new(Topology::OneBook, false);
         fixture.set_up(operation);
         let (before, outcomes) = (fixture.observe(), send_duplicated(&mut fixture, operation));
-        let first = expected(operation, Condition::Unrestricted, Topology::OneBook).0;
+        let first = expected(operation, CustomerCondition::Unrestricted, Topology::OneBook).0;
         if operation == CustomerAction::SetLimit {
             assert_eq!(outcomes, ["set", "set"]);
             continue;
@@ -134,7 +141,7 @@ fn duplicate_event_in_a_batch_is_applied_once() {
             CustomerAction::SetRule | CustomerAction::EndRule | CustomerAction::SetCustomer
         ) {
             let after = if first == "created" {
-                before + expected_changes(operation, Condition::Unrestricted)
+                before + expected_changes(operation, CustomerCondition::Unrestricted)
             } else {
                 before
             };
@@ -182,7 +189,8 @@ fn chain_is_equivalent_to_sequential_execution() {
                 let flags = if in_chain { TransferFlags::LINKED } else { TransferFlags::NONE };
                 let one = transfer(&fixture, first);
                 let one = Transfer { flags: one.flags.with(flags), ..one };
-                let other = Transfer { id: TransferId::new(NOW + 1), ..transfer(&fixture, second) };
+                let other =
+                    Transfer { id: TransferId::new(TESTED_OPERATION_ID + 1), ..transfer(&fixture, second) };
                 let response = if in_chain {
                     fixture.bank.apply(0, book_kind::CREATE_TRANSFERS, [one, other].as_bytes())
                 } else {
@@ -199,7 +207,7 @@ fn chain_is_equivalent_to_sequential_execution() {
             assert_eq!(chain, if succeeds { sequential } else { before }, "{case}");
             let paid = [first, second]
                 .iter()
-                .filter(|operation| expected_changes(**operation, Condition::Unrestricted).used > 0)
+                .filter(|operation| expected_changes(**operation, CustomerCondition::Unrestricted).used > 0)
                 .count();
             if limits.contains("\"150\"") {
                 assert_eq!(succeeds, paid < 2, "{case}: two payments to others exceed 150");
@@ -221,12 +229,15 @@ fn linked_openings_count_together() {
         let (mut first, mut second) = (events[0], events[0]);
         first.account.flags = AccountFlags::LINKED;
         second.account.id = AccountId::new(first.account.id.get() + 1);
-        second.transfer_id = TransferId::new(NOW + 1);
+        second.transfer_id = TransferId::new(TESTED_OPERATION_ID + 1);
         let response = fixture.bank.apply(0, book_kind::OPEN_ACCOUNTS, [first, second].as_bytes());
         let openings = wire::Openings::decode(&response[..]).unwrap().openings;
         let rejected = if succeeds { "" } else { "exceeds_customer_balance_max" };
         assert_eq!(openings[1].transfer_name, rejected, "{balance_max}");
-        assert_eq!(fixture.bank.sum(first.account.id)[3], if succeeds { SUM } else { 0 });
+        assert_eq!(
+            fixture.bank.sum_balances_across_shards(first.account.id)[3],
+            if succeeds { OPERATION_AMOUNT } else { 0 }
+        );
     }
 }
 
@@ -260,10 +271,14 @@ fn no_operation_mixes_currencies() {
         for (operation, account, expected_status) in transfers.iter().chain(others) {
             let mut fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
-            let (before, ledger) = (fixture.observe(), fixture.ledger());
+            let (before, ledger) = (fixture.observe(), fixture.net_balances());
             let line = request_for(*operation).replace(&format!("\"{account}\""), "\"DOLLARS\"");
             assert_eq!(fixture.send(&line), *expected_status, "{operation:?}, {layout:?}");
-            assert_eq!((fixture.observe(), fixture.ledger()), (before, ledger), "{operation:?}, {layout:?}");
+            assert_eq!(
+                (fixture.observe(), fixture.net_balances()),
+                (before, ledger),
+                "{operation:?}, {layout:?}"
+            );
             fixture.check("in another currency");
         }
         let mut fixture = Fixture::new(layout, true);
@@ -295,7 +310,7 @@ fn sale_settled_by_two_gateways_is_applied_once() {
         assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
         assert_eq!(
             fixture.observe(),
-            before + expected_changes(CustomerAction::BuyPart, Condition::Unrestricted),
+            before + expected_changes(CustomerAction::BuyPart, CustomerCondition::Unrestricted),
             "{first_status:?}"
         );
         fixture.check("two gateways");

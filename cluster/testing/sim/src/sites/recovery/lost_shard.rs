@@ -9,7 +9,7 @@ use crate::clients::BANK;
 use crate::sites::{CLOCK_TOLERANCE_MS, TwoSiteRun, import_directory};
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
-use fen_cluster::backup::{self, RecoveredShard, ShardRecovery};
+use fen_cluster::backup::{self, RecoveredShard, ShardRecoveryRequest};
 use fen_cluster::clock::ProposalClock as _;
 use fen_cluster::{ArchiveConfig, Config};
 use fen_raft::GroupId;
@@ -77,8 +77,14 @@ impl TwoSiteRun {
             archive: Some(ArchiveConfig::at(&archive)),
             ..self.sites[0].config(index)
         };
-        let request =
-            ShardRecovery { config: &config, group, until, empty_nodes, suspense: &[BANK], installs: true };
+        let request = ShardRecoveryRequest {
+            config: &config,
+            group,
+            until,
+            empty_nodes,
+            suspense: &[BANK],
+            installs: true,
+        };
         let recovered =
             backup::recover_shard(&directory.join("backup"), &request).map_err(|error| error.to_string())?;
         let disk = MemoryDisk::new();

@@ -1,8 +1,8 @@
 //! Posts the accrued but unpaid interest of deposits; see `deposit/accruals.rs`.
 
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, run};
+use crate::command_batch::{InternalTransferBatch, run};
 use crate::deposit::ACCRUED_CODE;
 use crate::deposit::product::{DepositRole, deposit_control_account};
 use crate::prefetch::Prefetch;
@@ -162,7 +162,7 @@ impl Book {
             };
             posted_sides.push(side);
             transfers.push(Transfer {
-                id: bank_id(*timestamp),
+                id: bank_generated_transfer_id(*timestamp),
                 debit_account_id: deposit_control_account(id, debit),
                 credit_account_id: deposit_control_account(id, credit),
                 amount: Amount::new(delta.unsigned_abs()),
@@ -178,7 +178,7 @@ impl Book {
         // If an account rejects the posting because it is closed or would overflow, the next day-end posts
         // the amount.
         for (side, outcome) in
-            posted_sides.into_iter().zip(run::<PostingBatch>(self, &transfers, *timestamp, prefetch))
+            posted_sides.into_iter().zip(run::<InternalTransferBatch>(self, &transfers, *timestamp, prefetch))
         {
             if outcome.status == CreateTransferStatus::Created {
                 posted[side] = earned[side];

@@ -3,7 +3,7 @@
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
-use crate::deposit::register::DORMANT;
+use crate::deposit::register::FLAG_DORMANT;
 use crate::quantity::AccountId;
 use fen_terms::Day;
 
@@ -19,7 +19,7 @@ impl Book {
             let dormancy_date = self.deposits.would_be_dormant_on(index);
             if dormancy_date.is_some_and(|date| date <= next_day) {
                 let record = self.deposits.record_mut(index);
-                (record.state, record.dormant_on) = (record.state | DORMANT, next_day.number());
+                (record.state, record.dormant_on) = (record.state | FLAG_DORMANT, next_day.number());
                 let slot = record.account;
                 self.update_agreements(slot, |_state| ());
             } else {
@@ -41,7 +41,7 @@ impl Book {
         }
         let today = self.loans.today().number();
         let record = self.deposits.record_mut(index);
-        (record.state, record.dormant_on, record.last_activity_on) = (record.state & !DORMANT, 0, today);
+        (record.state, record.dormant_on, record.last_activity_on) = (record.state & !FLAG_DORMANT, 0, today);
         self.deposits.schedule_dormancy_check(index);
         self.update_agreements(slot, |_state| ());
         Status::Created

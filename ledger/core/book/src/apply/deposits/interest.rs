@@ -2,9 +2,9 @@
 //! is closed.
 
 use crate::agreement::status::AgreementStatus as Status;
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, run};
+use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::CustomerState;
 use crate::day_end_item::DayEndItem;
 use crate::deposit::product::{DepositRole, deposit_control_account};
@@ -22,7 +22,7 @@ use fen_terms::Day;
 
 /// The amounts to post to a deposit, signed from the holder's point of view.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct Due {
+pub(crate) struct DepositAmountsToPost {
     pub(crate) interest: i128,
     /// Overdraft interest, if it is posted separately. Never positive.
     pub(crate) on_overdraft: i128,
@@ -32,7 +32,7 @@ pub(crate) struct Due {
     pub(crate) is_correction: bool,
 }
 
-impl Due {
+impl DepositAmountsToPost {
     pub(super) fn net(self) -> i128 {
         self.total_interest().saturating_add(self.tax).saturating_add(self.penalty)
     }
@@ -85,7 +85,7 @@ impl Book {
         let account_id = self.accounts.get(record.account).id;
         let customer = self.purposes.customers.owner_of(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
-        let product = self.deposits.version(record.version);
+        let product = self.deposits.product_version_at(record.version);
         let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
         let reversed_payments = if refunds_charges { record.charged_payments().1 } else { 0 };
         let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
@@ -109,7 +109,7 @@ impl Book {
         let is_balancing = refund.is_zero() && !may_overdraw;
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let transfer = Transfer {
-            id: bank_id(*timestamp),
+            id: bank_generated_transfer_id(*timestamp),
             debit_account_id,
             credit_account_id,
             amount,
@@ -119,7 +119,7 @@ impl Book {
             flags: if is_balancing { TransferFlags::BALANCING_DEBIT } else { TransferFlags::NONE },
             ..Transfer::default()
         };
-        run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
+        run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
     }
 
     /// Builds the complete history of a term deposit up to a day.
@@ -132,7 +132,7 @@ impl Book {
             previous_balance = balance;
             Movement { on: on.max(opened_on), amount, booked_on: None }
         });
-        let terms = self.deposits.version(record.version).terms.clone();
+        let terms = self.deposits.product_version_at(record.version).terms.clone();
         Deposit { opened_on, through, closed_on: None, movements: movements.collect(), terms }
     }
 
@@ -155,8 +155,8 @@ impl Book {
 
     /// Returns the amounts of these lines that are still due. Each is posted once, regardless of later
     /// postings.
-    fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> Due {
-        let due = Due::from_postings(lines, self.deposits.record(index));
+    fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> DepositAmountsToPost {
+        let due = DepositAmountsToPost::from_postings(lines, self.deposits.record(index));
         if !self.behaviour().charges_early_withdrawal_penalty_once() {
             return due;
         }
@@ -167,7 +167,7 @@ impl Book {
         let lines = lines.iter().filter(is_tracked);
         let penalty = lines.fold(0_i128, |sum, line| sum.saturating_add(line.signed()));
         let penalties_charged = details.penalties.get(&index).copied().unwrap_or_default();
-        Due { penalty: penalty.saturating_add(penalties_charged), ..due }
+        DepositAmountsToPost { penalty: penalty.saturating_add(penalties_charged), ..due }
     }
 
     /// Returns the day at whose start the next posting is due. For a term deposit, considers only postings
@@ -177,7 +177,7 @@ impl Book {
             let period = self.open_period(index, day(self.deposits.record(index).from), None);
             return period?.end?.booked_on.plus_days(1);
         }
-        let mut booked = self.periods(index).map(|end| end.booked_on);
+        let mut booked = self.period_end_dates(index).map(|end| end.booked_on);
         let next = match self.deposits.matures_on(index) {
             // Savings post their periods in sequence, even when late.
             None => booked.next(),
@@ -189,10 +189,10 @@ impl Book {
     }
 
     /// Returns the period ends of a deposit according to its terms, starting with the open period.
-    fn periods(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
+    fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
-        let running =
-            self.running_deposit(&self.deposits.version(record.version).terms, day(record.opened_on));
+        let running = self
+            .running_deposit(&self.deposits.product_version_at(record.version).terms, day(record.opened_on));
         let first = running.end_after(self.deposits.accrues_from(index));
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
@@ -213,7 +213,7 @@ impl Book {
             if prefetched == 0 {
                 prefetched = self.prefetch_deposits(next_day);
             }
-            let Some(index) = self.deposits.wake(next_day) else { break };
+            let Some(index) = self.deposits.pop_due_deposit(next_day) else { break };
             self.day_end_item = Some(DayEndItem::Deposit(index).into());
             prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
@@ -260,21 +260,22 @@ impl Book {
         }
         // An early withdrawal is settled on its own day. The remaining balance continues in its regular
         // period.
-        let regular = self.periods(index).map(|end| end.booked_on).take_while(|on| *on <= today).last();
+        let regular =
+            self.period_end_dates(index).map(|end| end.booked_on).take_while(|on| *on <= today).last();
         let posted_on = if today >= matures_on { Some(today) } else { regular };
         self.add_uncompounded_interest(index, due.net());
         if let Some(next) = posted_on.and_then(|on| on.plus_days(1)) {
             self.deposits.record_mut(index).from = next.number();
         }
         if today >= matures_on && self.deposits.record(index).renews() {
-            self.renew(index, matures_on);
+            self.renew_term_deposit(index, matures_on);
         }
         true
     }
 
     /// Returns whether a withdrawal is taken first from paid interest that does not compound.
     pub(crate) fn pays_interest_first(&self, index: u32) -> bool {
-        let terms = &self.deposits.version(self.deposits.record(index).version).terms;
+        let terms = &self.deposits.product_version_at(self.deposits.record(index).version).terms;
         let compounds_after_maturity = self.behaviour().compounds_interest_after_maturity();
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
             && self.deposits.matures_on(index).is_some_and(|matures_on| matures_on <= self.loans.today());
@@ -294,7 +295,7 @@ impl Book {
             self.deposits.record_mut(index).idle = idle.saturating_sub(idle.min(amount));
         }
         let record = self.deposits.record(index);
-        let terms = &self.deposits.version(record.version).terms;
+        let terms = &self.deposits.product_version_at(record.version).terms;
         let is_settled_early =
             terms.term.is_some() && terms.early.is_some() && self.deposits.earns_on(index, today);
         if idle.saturating_sub(record.idle) < amount && is_settled_early {
@@ -304,8 +305,8 @@ impl Book {
     }
 
     /// Renews a term deposit with its entire balance, under the product's current terms.
-    fn renew(&mut self, index: u32, from: Day) {
-        let id = self.deposits.version(self.deposits.record(index).version).id;
+    fn renew_term_deposit(&mut self, index: u32, from: Day) {
+        let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
         let (version, _) = self.deposits.product(id).expect("a deposit's product is never removed");
         self.deposits.prune_steps_before(index, Day::MAX);
         self.deposits.details.penalties.remove(&index);
@@ -349,13 +350,13 @@ impl Book {
     pub(super) fn post_interest_due(
         &mut self,
         index: u32,
-        due: Due,
+        due: DepositAmountsToPost,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> bool {
         let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
-        let product = self.deposits.version(record.version).id;
+        let product = self.deposits.product_version_at(record.version).id;
         self.record_closing_balance(record.account);
         // Reversed interest is booked against interest expense, and refunded overdraft interest against
         // interest income.
@@ -379,7 +380,7 @@ impl Book {
                 let (debit, credit) =
                     if amount > 0 { (control_account, account.id) } else { (account.id, control_account) };
                 Transfer {
-                    id: bank_id(Timestamp::new(timestamp.get().saturating_add(number))),
+                    id: bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(number))),
                     debit_account_id: debit,
                     credit_account_id: credit,
                     amount: Amount::new(amount.unsigned_abs()),
@@ -396,7 +397,7 @@ impl Book {
         *timestamp = Timestamp::new(
             timestamp.get().saturating_add(u64::try_from(transfers.len()).unwrap_or(u64::MAX)),
         );
-        let outcomes = run::<PostingBatch>(self, &transfers, *timestamp, prefetch);
+        let outcomes = run::<InternalTransferBatch>(self, &transfers, *timestamp, prefetch);
         let is_posted = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         if is_posted {
             let record = self.deposits.record_mut(index);

@@ -16,7 +16,7 @@ use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
-use crate::deposit::register::{DepositRecord, NEVER, OPEN, RENEWS};
+use crate::deposit::register::{DepositRecord, FLAG_OPEN, FLAG_RENEWS_AT_MATURITY, NO_WAKE_DAY};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -24,7 +24,7 @@ use fen_deposits::{DepositStatus, Term};
 use fen_terms::Day;
 
 /// A validated plan for opening a deposit.
-struct OpeningPlan {
+struct DepositOpeningPlan {
     slot: AccountSlot,
     version: u32,
     on: Day,
@@ -77,7 +77,7 @@ impl Book {
         self.deposits.prepare_product_change(&product, self.loans.today());
         let existing = self.deposits.product(product.id).map(|(_, existing)| existing.terms.posting);
         let (id, posting) = (product.id, product.terms.posting);
-        self.deposits.put(product);
+        self.deposits.add_product_version(product);
         if self.behaviour().starts_posting_dates_with_version() {
             self.activate_product_version(id, existing.is_some_and(|existing| existing != posting));
         }
@@ -110,10 +110,10 @@ impl Book {
             Ok(opening) => opening,
             Err(status) => return status,
         };
-        let OpeningPlan { slot, version, on, renews } = opening;
+        let DepositOpeningPlan { slot, version, on, renews } = opening;
         self.begin_day(on, self.loans.days.start_boundary(on, previous_timestamp));
         self.loans.business_date = Some(on);
-        let terms = &self.deposits.version(version).terms;
+        let terms = &self.deposits.product_version_at(version).terms;
         let from = self.running_deposit(terms, on).first_day();
         let record = DepositRecord {
             account: slot,
@@ -121,8 +121,9 @@ impl Book {
             opened_on: on.number(),
             from: from.number(),
             since: on.number(),
-            wakes_on: NEVER,
-            state: if renews { OPEN | RENEWS } else { OPEN } | self.month_charged_flag_at_reopening(slot, on),
+            wakes_on: NO_WAKE_DAY,
+            state: if renews { FLAG_OPEN | FLAG_RENEWS_AT_MATURITY } else { FLAG_OPEN }
+                | self.month_charged_flag_at_reopening(slot, on),
             ..DepositRecord::default()
         };
         self.deposits.open(record);
@@ -141,7 +142,7 @@ impl Book {
         operation: &AgreementOrder,
         product_id: u128,
         renews: bool,
-    ) -> Result<OpeningPlan, Status> {
+    ) -> Result<DepositOpeningPlan, Status> {
         let (version, product) = self.deposits.product(product_id).ok_or(Status::ProductNotFound)?;
         let slot = self.accounts.slot_of(operation.account_id).ok_or(Status::AccountNotFound)?;
         let account = self.accounts.get(slot);
@@ -156,7 +157,7 @@ impl Book {
             self.deposits.of_account(slot).filter(|index| self.deposits.record(*index).is_open())
         {
             let record = self.deposits.record(index);
-            let is_identical = self.deposits.version(record.version).id == product_id
+            let is_identical = self.deposits.product_version_at(record.version).id == product_id
                 && on.is_ok_and(|on| on.number() == record.opened_on);
             return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
         }
@@ -174,7 +175,7 @@ impl Book {
         if !matures {
             return Err(Status::Terms(DepositStatus::TermMustNotBeZero));
         }
-        Ok(OpeningPlan { slot, version, on, renews: renews && product.terms.term.is_some() })
+        Ok(DepositOpeningPlan { slot, version, on, renews: renews && product.terms.term.is_some() })
     }
 
     /// Returns the date of an operation, which must be the business date. A bank's first operation sets that

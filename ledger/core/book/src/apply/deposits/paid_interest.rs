@@ -2,7 +2,7 @@
 //! change it; see `deposit/paid_interest.rs`.
 
 use crate::book::Book;
-use crate::deposit::paid_interest::{PaidInterest, ValueDateChange};
+use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{balance, day};
 use crate::quantity::{Timestamp, TransferId};
 use fen_deposits::TakenBack;
@@ -26,7 +26,8 @@ impl Book {
         if !is_withdrawn_first {
             self.deposits.remove_paid_interest(index);
         } else if (uncompounded != 0 || !is_term) && !self.deposits.tracks_paid_interest(index) {
-            self.deposits.store_paid_interest(index, &PaidInterest::new(today, opening, uncompounded));
+            self.deposits
+                .store_paid_interest(index, &NonEarningInterestState::new(today, opening, uncompounded));
         }
     }
 
@@ -56,7 +57,8 @@ impl Book {
             return;
         }
         let record = *self.deposits.record(index);
-        let has_overdraft_interest = self.deposits.version(record.version).terms.overdraft.is_some();
+        let has_overdraft_interest =
+            self.deposits.product_version_at(record.version).terms.overdraft.is_some();
         if self
             .deposits
             .update_paid_interest(index, |paid| paid.clamp_non_earning_interest(has_overdraft_interest))

@@ -4,12 +4,12 @@
 //! A period uses the product version that was in force when the interest was earned, regardless of when it is
 //! booked. Before behaviour version 5, the newest version is used.
 
-use super::interest::Due;
+use super::interest::DepositAmountsToPost;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, month};
-use crate::deposit::register::{DepositRecord, MONTH_CHARGED, day};
+use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, year_month_number};
+use crate::deposit::register::{DepositRecord, FLAG_MONTH_CHARGED, day};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp};
 use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PeriodEnd};
@@ -17,7 +17,7 @@ use fen_terms::{Day, Money};
 
 /// A savings period whose interest is not posted yet.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct OpenPeriod {
+pub(crate) struct UnpostedInterestPeriod {
     /// The index of the product version that applies.
     pub(crate) version: u32,
     pub(crate) from: Day,
@@ -47,15 +47,20 @@ impl DepositRecord {
     /// Returns the last month for which the monthly fee was charged when the deposit was closed, if any.
     pub(crate) fn charged_month(&self) -> Option<i32> {
         let last = day_before(day(self.from)).max(day(self.opened_on));
-        (self.state & MONTH_CHARGED != 0).then(|| month(last))
+        (self.state & FLAG_MONTH_CHARGED != 0).then(|| year_month_number(last))
     }
 }
 
 impl Book {
     /// Returns the savings period that starts on `from`, cut off at the closing date `ends_on` if there is
     /// one.
-    pub(crate) fn open_period(&self, index: u32, from: Day, ends_on: Option<Day>) -> Option<OpenPeriod> {
-        let id = self.deposits.version(self.deposits.record(index).version).id;
+    pub(crate) fn open_period(
+        &self,
+        index: u32,
+        from: Day,
+        ends_on: Option<Day>,
+    ) -> Option<UnpostedInterestPeriod> {
+        let id = self.deposits.product_version_at(self.deposits.record(index).version).id;
         let (newest, _) = self.deposits.product(id)?;
         let in_force_since = |version| self.deposits.details.effective_on(version);
         if !self.behaviour().uses_product_version_of_period() || in_force_since(newest) <= from {
@@ -82,15 +87,15 @@ impl Book {
         index: u32,
         from: Day,
         ends_on: Option<Day>,
-    ) -> (Option<OpenPeriod>, Day) {
-        let terms = &self.deposits.version(version).terms;
+    ) -> (Option<UnpostedInterestPeriod>, Day) {
+        let terms = &self.deposits.product_version_at(version).terms;
         let end = self.running_deposit(terms, day(self.deposits.record(index).opened_on)).end_after(from);
         let end = end.filter(|end| ends_on.is_none_or(|ends_on| end.to <= ends_on));
         let Some(to) = end.map(|end| end.to).or(ends_on) else { return (None, Day::MAX) };
         // If a single rate applies to the period, it is the rate on the day the account is closed.
         let uses_closing_day_rate = end.is_none() && terms.change_rule == ChangeRule::RateOfPostingDay;
         let last = if uses_closing_day_rate { to } else { day_before(to) };
-        (Some(OpenPeriod { version, from, to, end }), last)
+        (Some(UnpostedInterestPeriod { version, from, to, end }), last)
     }
 
     /// Calculates the interest and charges of a savings period, excluding the overdrawn days that were
@@ -98,11 +103,11 @@ impl Book {
     pub(crate) fn interest_and_charges(
         &self,
         index: u32,
-        period: &OpenPeriod,
+        period: &UnpostedInterestPeriod,
         balances: &[(Day, i128)],
         charged: &mut OverdrawnDays,
-    ) -> Result<(Due, Amount), DepositStatus> {
-        let product = self.deposits.version(period.version);
+    ) -> Result<(DepositAmountsToPost, Amount), DepositStatus> {
+        let product = self.deposits.product_version_at(period.version);
         let (from, to) = (period.from, period.to);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
@@ -112,10 +117,19 @@ impl Book {
         let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
                 running.earned_separately(from, to, is_complete, balances)?;
-            Due { interest: on_credit, on_overdraft, tax: tax.saturating_neg(), ..Due::default() }
+            DepositAmountsToPost {
+                interest: on_credit,
+                on_overdraft,
+                tax: tax.saturating_neg(),
+                ..DepositAmountsToPost::default()
+            }
         } else {
             let earned = running.earned(from, to, is_complete, balances)?;
-            Due { interest: earned.interest, tax: earned.tax.saturating_neg(), ..Due::default() }
+            DepositAmountsToPost {
+                interest: earned.interest,
+                tax: earned.tax.saturating_neg(),
+                ..DepositAmountsToPost::default()
+            }
         };
         Ok((due, periodic_charges))
     }
@@ -130,8 +144,10 @@ impl Book {
         let is_first = from <= opened_on;
         // Count each month that starts in the period, plus the rest of the opening month unless it was
         // already charged.
-        let months = month(day_before(to)).saturating_sub(month(day_before(from.max(opened_on))));
-        let has_partial_first_month = is_first && opened_on.ymd().2 > 1 && record.state & MONTH_CHARGED == 0;
+        let months = year_month_number(day_before(to))
+            .saturating_sub(year_month_number(day_before(from.max(opened_on))));
+        let has_partial_first_month =
+            is_first && opened_on.ymd().2 > 1 && record.state & FLAG_MONTH_CHARGED == 0;
         let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
         let counts_by_month = self.behaviour().counts_free_payments_by_month();
         let payments = if from > day(record.from) {
@@ -179,7 +195,11 @@ impl Book {
         if behaviour.compounds_from_period_end() && end.compounds {
             // The interest compounds from the first day of the next period, however late it is booked.
             let today = self.loans.today();
-            self.deposits.shift(index, (first_needed_day, today), uncompounded.saturating_add(net));
+            self.deposits.adjust_past_balances(
+                index,
+                (first_needed_day, today),
+                uncompounded.saturating_add(net),
+            );
         }
         if behaviour.excludes_overdrafts_from_backdated_interest() {
             let from = day(self.deposits.record(index).from);
@@ -211,7 +231,8 @@ impl Book {
     /// Returns the first day whose balance is needed by the period that starts on the given day. A half month
     /// uses the previous day's balance.
     fn first_balance_day_needed(&self, version: u32, period_start: Day) -> Day {
-        let uses_previous_day = self.deposits.version(version).terms.balance == BalanceRule::HalfMonths;
+        let uses_previous_day =
+            self.deposits.product_version_at(version).terms.balance == BalanceRule::HalfMonths;
         if uses_previous_day && self.behaviour() >= Behaviour::FOURTH {
             day_before(period_start)
         } else {
@@ -221,13 +242,21 @@ impl Book {
 
     /// Calculates only the charges. Under the older rules, a balance that is too large earns no interest but
     /// is still charged.
-    fn charges_only(&self, index: u32, period: &OpenPeriod, balances: &[(Day, i128)]) -> (Due, Amount) {
-        let product = self.deposits.version(period.version);
+    fn charges_only(
+        &self,
+        index: u32,
+        period: &UnpostedInterestPeriod,
+        balances: &[(Day, i128)],
+    ) -> (DepositAmountsToPost, Amount) {
+        let product = self.deposits.product_version_at(period.version);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let days = (period.from, period.to);
         let overdrawn =
             product.charges.overdraft_charges(free, balances, days, &mut OverdrawnDays::default());
-        (Due::default(), self.periodic_charges(index, product, days).saturating_add(overdrawn))
+        (
+            DepositAmountsToPost::default(),
+            self.periodic_charges(index, product, days).saturating_add(overdrawn),
+        )
     }
 
     /// Settles savings on closure: each completed period separately, and the open period as if it ended
@@ -241,7 +270,8 @@ impl Book {
     ) -> Result<(), Status> {
         self.refresh_uncompounded_interest(index);
         let (record, mut balances) = (*self.deposits.record(index), self.deposit_balances(index));
-        let (mut due, mut periodic_charges, mut from) = (Due::default(), Amount::ZERO, day(record.from));
+        let (mut due, mut periodic_charges, mut from) =
+            (DepositAmountsToPost::default(), Amount::ZERO, day(record.from));
         let (mut charged, mut awaiting_compounding) = (self.deposits.details.overdrawn(index), record.idle);
         let version = loop {
             let period = self.closing_period(index, from, today);
@@ -271,27 +301,27 @@ impl Book {
     }
 
     /// Returns the next period to settle for savings that are closed on `today`.
-    pub(crate) fn closing_period(&self, index: u32, from: Day, today: Day) -> OpenPeriod {
+    pub(crate) fn closing_period(&self, index: u32, from: Day, today: Day) -> UnpostedInterestPeriod {
         let version = self.deposits.record(index).version;
-        let remainder = OpenPeriod { version, from, to: today, end: None };
+        let remainder = UnpostedInterestPeriod { version, from, to: today, end: None };
         if self.behaviour().uses_product_version_of_period() {
             return self.open_period(index, from, Some(today)).unwrap_or(remainder);
         }
-        let newest = self.deposits.product(self.deposits.version(version).id);
+        let newest = self.deposits.product(self.deposits.product_version_at(version).id);
         let newest = newest.filter(|_| self.behaviour() >= Behaviour::FOURTH);
-        OpenPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
+        UnpostedInterestPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
 
-    /// Returns the [`MONTH_CHARGED`] flag if the fee for the month of a deposit's last day has been charged.
+    /// Returns the [`FLAG_MONTH_CHARGED`] flag if the fee for the month of a deposit's last day has been charged.
     pub(super) fn month_charged_flag_at_close(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
         let opened_on = day(record.opened_on);
-        let is_charged = !self.deposits.version(record.version).charges.monthly.is_zero();
-        let is_opening_month = month(day_before(today)) <= month(opened_on);
+        let is_charged = !self.deposits.product_version_at(record.version).charges.monthly.is_zero();
+        let is_opening_month = year_month_number(day_before(today)) <= year_month_number(opened_on);
         if today > opened_on && is_charged {
-            MONTH_CHARGED
+            FLAG_MONTH_CHARGED
         } else if is_opening_month {
-            record.state & MONTH_CHARGED
+            record.state & FLAG_MONTH_CHARGED
         } else {
             0
         }
@@ -302,6 +332,6 @@ impl Book {
     pub(super) fn month_charged_flag_at_reopening(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
         let before =
             self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
-        if before == Some(month(on)) { MONTH_CHARGED } else { 0 }
+        if before == Some(year_month_number(on)) { FLAG_MONTH_CHARGED } else { 0 }
     }
 }

@@ -2,10 +2,10 @@
 
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus as Status;
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, run};
-use crate::customer::{CustomerState, available_balance, signed};
+use crate::command_batch::{InternalTransferBatch, run};
+use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
 use crate::day_end_item::DayEndItem;
 use crate::deposit::sweep::{SWEEP_CODE, Sweep, SweepEntry};
 use crate::prefetch::Prefetch;
@@ -105,7 +105,7 @@ impl Book {
             return 0;
         }
         let holds = agreements.into_iter().flat_map(|agreements| agreements.holds.values());
-        let held = holds.map(|held| signed(held.amount)).fold(0, i128::saturating_add);
+        let held = holds.map(|held| saturating_signed_amount(held.amount)).fold(0, i128::saturating_add);
         available_balance(account).saturating_sub(held).max(0)
     }
 
@@ -125,8 +125,14 @@ impl Book {
             return false;
         }
         let available = available_balance(&source);
-        let excess = agreement.sweep.ceiling.map_or(0, |ceiling| available.saturating_sub(signed(ceiling)));
-        let shortfall = agreement.sweep.floor.map_or(0, |floor| signed(floor).saturating_sub(available));
+        let excess = agreement
+            .sweep
+            .ceiling
+            .map_or(0, |ceiling| available.saturating_sub(saturating_signed_amount(ceiling)));
+        let shortfall = agreement
+            .sweep
+            .floor
+            .map_or(0, |floor| saturating_signed_amount(floor).saturating_sub(available));
         let (debit, credit, amount) = if excess > 0 {
             (source.id, other.id, excess.min(self.sweepable_amount(slots[0])))
         } else {
@@ -137,7 +143,7 @@ impl Book {
         }
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let transfer = Transfer {
-            id: bank_id(*timestamp),
+            id: bank_generated_transfer_id(*timestamp),
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(amount.unsigned_abs()),
@@ -145,7 +151,7 @@ impl Book {
             code: Code::new(SWEEP_CODE),
             ..Transfer::default()
         };
-        let outcomes = run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
+        let outcomes = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
         // Activity on either account counts as activity on both.
         let last_activity_on = [deposit_index, agreement.to]

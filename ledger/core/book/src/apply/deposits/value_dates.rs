@@ -17,14 +17,14 @@
 //! Term deposits retain all of their daily balances, so their
 //! correction is exact under any terms and is included in the next posting.
 
-use super::interest::Due;
+use super::interest::DepositAmountsToPost;
 use super::periods::day_before;
 use crate::agreement::command::{AgreementOrder, Correction};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::is_bank_id;
 use crate::book::Book;
 use crate::clearing::{POSTING_STEPS, step_id};
-use crate::deposit::paid_interest::{PaidInterest, ValueDateChange};
+use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{balance, day};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp, TransferId};
@@ -65,7 +65,7 @@ impl ValueDateMove {
     }
 
     /// Returns the resulting change to the deposit's recorded daily balances.
-    fn to_change(&self, paid: &PaidInterest, today: Day) -> ValueDateChange {
+    fn to_change(&self, paid: &NonEarningInterestState, today: Day) -> ValueDateChange {
         paid.value_date_change(self.payment, self.amount, (self.from, self.to), today)
     }
 }
@@ -150,24 +150,24 @@ impl Book {
         if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
             return Status::InterestRefused;
         }
-        if self.deposits.version(record.version).terms.compounding != Compounding::None {
+        if self.deposits.product_version_at(record.version).terms.compounding != Compounding::None {
             // Interest that was overpaid or underpaid has itself earned interest since then.
-            self.deposits.shift(deposit_index, (from, today), due.net());
+            self.deposits.adjust_past_balances(deposit_index, (from, today), due.net());
         } else if let Some(paid) = self.deposits.paid_interest(deposit_index) {
             // Recalculate the interest part of the balance from the amounts valued on each day.
             let delta =
                 self.correct_paid_interest(deposit_index, &movement_change.to_change(&paid, today), &posted);
             let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
             for ((start, delta), end_dates) in delta.iter().zip(end_dates) {
-                self.deposits.shift(deposit_index, (*start, end_dates), *delta);
+                self.deposits.adjust_past_balances(deposit_index, (*start, end_dates), *delta);
             }
         } else {
             let record = self.deposits.record_mut(deposit_index);
             record.idle = record.idle.saturating_add(due.net());
         }
         let (delta, days) = movement_change.balance_delta();
-        self.deposits.shift(deposit_index, days, delta);
-        self.deposits.details.past_overdrafts.shift(deposit_index, days, delta);
+        self.deposits.adjust_past_balances(deposit_index, days, delta);
+        self.deposits.details.past_overdrafts.adjust_past_balances(deposit_index, days, delta);
         self.deposits.set_value_date(deposit_index, transfer_id, value_on);
         if accepts_future {
             let future_value = (value_on > today).then_some((value_on, amount));
@@ -183,12 +183,12 @@ impl Book {
         &self,
         movement_change: &ValueDateMove,
         specified: Option<Correction>,
-    ) -> Result<(Due, Vec<(Day, i128)>), Status> {
+    ) -> Result<(DepositAmountsToPost, Vec<(Day, i128)>), Status> {
         let record = self.deposits.record(movement_change.deposit_index);
-        let (current, from) = (&self.deposits.version(record.version).terms, day(record.from));
+        let (current, from) = (&self.deposits.product_version_at(record.version).terms, day(record.from));
         let (_, (first, _)) = movement_change.balance_delta();
         if current.term.is_some() || first >= from {
-            return Ok((Due::default(), Vec::new()));
+            return Ok((DepositAmountsToPost::default(), Vec::new()));
         }
         let historical = self.terms_of_posted_periods(movement_change.deposit_index, first);
         let terms = historical.as_ref().or(specified.and(Some(current))).ok_or(Status::InterestIsPosted)?;
@@ -222,9 +222,22 @@ impl Book {
                 lines.fold(0_i128, |sum, line| sum.saturating_add(line.amount))
             };
             let (interest, tax) = (sum(PostingKind::Interest), sum(PostingKind::Tax).saturating_neg());
-            return Ok((Due { interest, tax, is_correction: true, ..Due::default() }, posted));
+            return Ok((
+                DepositAmountsToPost {
+                    interest,
+                    tax,
+                    is_correction: true,
+                    ..DepositAmountsToPost::default()
+                },
+                posted,
+            ));
         };
-        let due = Due { interest, tax: tax.saturating_neg(), is_correction: true, ..Due::default() };
+        let due = DepositAmountsToPost {
+            interest,
+            tax: tax.saturating_neg(),
+            is_correction: true,
+            ..DepositAmountsToPost::default()
+        };
         let calculated_net = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
         // Attribute the rest of the specified correction to the last posting.
         let last = self.running_deposit(terms, day(record.opened_on)).end_after(day_before(from));
@@ -236,16 +249,16 @@ impl Book {
     /// `None` if those versions differ in more than their rates.
     fn terms_of_posted_periods(&self, index: u32, first: Day) -> Option<DepositTerms> {
         let record = self.deposits.record(index);
-        let (current, end) = (&self.deposits.version(record.version).terms, day(record.from));
+        let (current, end) = (&self.deposits.product_version_at(record.version).terms, day(record.from));
         let mut terms = current.clone();
         let (mut from, mut previous) = (first, None);
         while from < end && self.behaviour().backdates_at_rates_of_each_period() {
             let period = self.open_period(index, from, Some(end)).filter(|period| period.to > from)?;
             let version = period.version.min(record.version);
-            let DepositTerms { tiers, changes, .. } = &self.deposits.version(version).terms;
+            let DepositTerms { tiers, changes, .. } = &self.deposits.product_version_at(version).terms;
             let with_rates =
                 DepositTerms { tiers: tiers.clone(), changes: changes.clone(), ..current.clone() };
-            if with_rates != self.deposits.version(version).terms {
+            if with_rates != self.deposits.product_version_at(version).terms {
                 return None;
             }
             if previous.is_none() {
@@ -268,11 +281,11 @@ impl Book {
         &self,
         terms: &DepositTerms,
         from: Day,
-        (movement_change, paid): (&ValueDateMove, &PaidInterest),
+        (movement_change, paid): (&ValueDateMove, &NonEarningInterestState),
     ) -> Result<Vec<InterestPosting>, DepositStatus> {
         let balance = self.value_dated_balance(movement_change.deposit_index);
         let opened_on = day(self.deposits.record(movement_change.deposit_index).opened_on);
-        let lines = |paid: &PaidInterest| {
+        let lines = |paid: &NonEarningInterestState| {
             let movements = paid.movements(balance).filter(|movement| movement.on < from).collect();
             // The ledger does not record which withdrawals from savings were made with notice.
             let terms = DepositTerms { early: None, ..terms.clone() };

@@ -6,9 +6,9 @@
 //! in between. The result does not depend on the chunk size.
 
 use super::accrued_interest_change;
-use super::look_ahead::PREFETCH_GROUP;
-use super::posting::{LastTimestamp, Posting, PostingTags};
-use crate::bank_ids::{Originator, bank_id};
+use super::look_ahead::LOANS_PER_PREFETCH;
+use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
+use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
 use crate::loan::codes::DAY_END_CODE;
@@ -99,7 +99,8 @@ impl Book {
             ];
             self.day_end_item = None;
             if next_wakes.into_iter().flatten().all(|next| next > day) {
-                budget = budget.saturating_sub(self.accrue(day, &mut timestamp, prefetch));
+                budget =
+                    budget.saturating_sub(self.post_accrued_loan_interest(day, &mut timestamp, prefetch));
                 self.activate_future_dated(day);
                 let accrued = self.accrue_deposits(day, &mut timestamp, prefetch);
                 budget = budget.saturating_sub(accrued / PRODUCTS_PER_UNIT);
@@ -154,7 +155,12 @@ impl Book {
 
     /// Posts the unbilled loan interest accrued since the last posting, up to the start of a day, in one
     /// transfer per product. Returns the chunk budget consumed.
-    fn accrue(&mut self, day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
+    fn post_accrued_loan_interest(
+        &mut self,
+        day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> usize {
         let earned = |versions: &ProductVersions| versions.accruals.as_of(day) - versions.accruals.posted;
         let changes: Vec<(ProductId, Money)> = (self.loans.products.iter())
             .map(|(id, versions)| (*id, earned(versions)))
@@ -181,15 +187,15 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) {
-        let marks = PostingTags {
+        let marks = SharedTransferFields {
             first_id: None,
             counted_spending: 0,
             loan_id: 0,
             code: DAY_END_CODE,
             day: day.number(),
         };
-        let posting = Posting { product_id, change, external: None, last_leg: None, tags: &marks };
-        let posted = self.post_change(&posting, LastTimestamp::After(*timestamp), prefetch);
+        let posting = LoanChangeToPost { product_id, change, external: None, last_leg: None, tags: &marks };
+        let posted = self.post_change(&posting, TimestampPlacement::After(*timestamp), prefetch);
         *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
     }
 
@@ -202,17 +208,17 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        let slots = self.loans.wake(day, budget);
+        let slots = self.loans.take_loans_due_for_day_end(day, budget);
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
         for (index, slot) in slots.iter().enumerate() {
-            if index % PREFETCH_GROUP == 0 {
-                self.prefetch_loans(&slots[index..].iter().take(PREFETCH_GROUP).copied());
+            if index % LOANS_PER_PREFETCH == 0 {
+                self.prefetch_loans(&slots[index..].iter().take(LOANS_PER_PREFETCH).copied());
             }
             self.day_end_item = Some(DayEndItem::Loan(*slot).into());
             #[cfg(feature = "planted")]
             crate::planted::fail_at_loan(self.loans.register.record(*slot).id);
             self.reprice_by_product(*slot, day, timestamp, prefetch);
-            self.collect(*slot, day, timestamp, prefetch);
+            self.collect_due_from_borrower(*slot, day, timestamp, prefetch);
             self.write_off_by_rule(*slot, day, timestamp, prefetch);
             let product_id = self.loans.register.agreement(*slot).product_id;
             let change = self.roll_loan_forward(*slot, day);
@@ -230,15 +236,15 @@ impl Book {
     fn roll_loan_forward(&mut self, slot: LoanSlot, day: Day) -> Position {
         let Self { loans, accounts, .. } = self;
         if let Some(mut run) = loans.register.compact_loan(slot) {
-            let (before, earned_before) = (run.position(), run.unbilled());
+            let (before, earned_before) = (run.control_account_position(), run.unbilled());
             run.advance_to(day);
-            let change = run.position().since(&before);
+            let change = run.control_account_position().since(&before);
             let (compact, wakes_on, earns) = (run.compact, run.next_change(), run.unbilled());
             loans.store_compact(slot, (&compact, wakes_on), &change, (&earned_before, &earns), accounts);
             return change;
         }
         let loan = loans.loan_at(slot, accounts).into_owned();
-        let projection = loans.evaluate(&loan, &loan.events, day);
+        let projection = loans.evaluate_loan(&loan, &loan.events, day);
         let projection =
             projection.expect("a loan's events were folded successfully before they were accepted");
         let change = projection.position.since(&loan.posted);
@@ -248,7 +254,13 @@ impl Book {
 
     /// Collects the amount due up to the previous day from the borrower's account. If funds are insufficient,
     /// collects what is available, provided that the product allows partial collection.
-    fn collect(&mut self, slot: LoanSlot, day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) {
+    fn collect_due_from_borrower(
+        &mut self,
+        slot: LoanSlot,
+        day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) {
         let agreement = self.loans.register.agreement(slot);
         let product = self.loans.version(agreement.product_id, agreement.version);
         if !product.collects {
@@ -256,7 +268,7 @@ impl Book {
         }
         let in_full = product.collects_in_full;
         let Some(yesterday) = day.plus_days(-1) else { return };
-        let available = self.available(self.loans.register.account(slot));
+        let available = self.spendable_amount(self.loans.register.account(slot));
         if !available.is_positive() {
             return;
         }
@@ -266,7 +278,7 @@ impl Book {
             return;
         }
         // The event's id is derived from its first timestamp. Its transfers use the last ones.
-        let id = bank_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
+        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         let mut operation = LoanOrder {
             id,
@@ -307,7 +319,7 @@ impl Book {
         if days < i32::from(days_max) {
             return;
         }
-        let id = bank_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
+        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         let (loan_id, effective_on) = (self.loans.register.record(slot).id, BusinessDate::new(day.number()));
         self.loans.business_date = Some(day.max(self.loans.today()));

@@ -12,14 +12,14 @@ use crate::quantity::TransferId;
 use crate::slots::hash_of;
 
 /// The number of loans prefetched together.
-pub(super) const PREFETCH_GROUP: usize = 32;
+pub(super) const LOANS_PER_PREFETCH: usize = 32;
 
 impl Book {
     /// Prefetches the data that the next loan operations will read.
     pub(super) fn prefetch_operations(&self, operations: &[LoanOrder]) {
         let Self { loans, accounts, tail, .. } = self;
         let register = &loans.register;
-        let operations = operations.get(..PREFETCH_GROUP).unwrap_or(operations);
+        let operations = operations.get(..LOANS_PER_PREFETCH).unwrap_or(operations);
         for operation in operations {
             register.prefetch_index_entry(hash_of(operation.loan_id));
             register.events.prefetch_index_entry(operation.id);
@@ -32,14 +32,14 @@ impl Book {
                 accounts.prefetch_index_entry(hash_of(account_id.get()));
             }
         }
-        let mut existing = [None; PREFETCH_GROUP];
+        let mut existing = [None; LOANS_PER_PREFETCH];
         for (operation, loan) in operations.iter().zip(&mut existing) {
             if let LoanAction::Disburse(opening) = &operation.act {
-                if let Some(slot) = accounts.candidate(hash_of(opening.account_id.get())) {
+                if let Some(slot) = accounts.likely_slot_for_hash(hash_of(opening.account_id.get())) {
                     accounts.prefetch(slot);
                 }
             } else {
-                *loan = register.candidate(hash_of(operation.loan_id));
+                *loan = register.likely_slot_for_hash(hash_of(operation.loan_id));
             }
         }
         self.prefetch_loans(&existing.into_iter().flatten());

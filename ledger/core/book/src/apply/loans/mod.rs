@@ -22,13 +22,13 @@ use crate::loan::product_status::ProductStatus;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::outcome::Outcome;
-use crate::plan::loan::{CompactLoanTarget, LoanPlan, Planner, RegisterUpdate, Rejection};
+use crate::plan::loan::{CompactLoanTarget, LoanPlan, LoanPlanner, RegisterUpdate, Rejection};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_terms::Day;
 
-use look_ahead::PREFETCH_GROUP;
-use posting::{LastTimestamp, Posting, PostingTags};
+use look_ahead::LOANS_PER_PREFETCH;
+use posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
 
 impl Book {
     /// Applies a loan command from the log.
@@ -100,9 +100,9 @@ impl Book {
         let before = last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_EVENT));
         let mut outcomes = Vec::with_capacity(usize::try_from(count).unwrap_or(0));
         let mut timestamp = Timestamp::new(before);
-        let mut group = Vec::with_capacity(PREFETCH_GROUP);
+        let mut group = Vec::with_capacity(LOANS_PER_PREFETCH);
         loop {
-            group.extend(operations.by_ref().take(PREFETCH_GROUP));
+            group.extend(operations.by_ref().take(LOANS_PER_PREFETCH));
             if group.is_empty() {
                 assert!(operations.is_at_end(), "{DECODE_INVARIANT}");
                 return outcomes;
@@ -135,7 +135,7 @@ impl Book {
         self.loans.fill_defaults(operation, timestamp);
         self.record_month_end_before_change(operation.loan_id);
         self.resolve_due_amount(operation);
-        let planner = Planner {
+        let planner = LoanPlanner {
             loans: &self.loans,
             accounts: &self.accounts,
             purposes: &self.purposes,
@@ -187,7 +187,7 @@ impl Book {
         let in_full = self.loans.version(agreement.product_id, agreement.version).collects_in_full;
         let borrower_slot = Some(self.loans.register.account(slot)).filter(|_| account_id.is_zero());
         let payer = borrower_slot.or_else(|| self.accounts.slot_of(*account_id));
-        let available = payer.map_or(due, |payer| self.available(payer));
+        let available = payer.map_or(due, |payer| self.spendable_amount(payer));
         let is_partial = !in_full && available.is_positive() && available < due;
         *amount = if is_partial { available } else { due }.to_amount();
     }
@@ -227,7 +227,7 @@ impl Book {
         counted_spending: u64,
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> Result<(), LoanStatus> {
-        let marks = PostingTags {
+        let marks = SharedTransferFields {
             first_id: Some(operation.id),
             counted_spending,
             loan_id: operation.loan_id,
@@ -241,14 +241,14 @@ impl Book {
             change[Role::Sold] -= plan.sale_gain;
         }
         let relief = self.adjust_for_relief(operation.loan_id, &mut change);
-        let posting = Posting {
+        let posting = LoanChangeToPost {
             product_id: plan.product_id,
             change: &change,
             external: plan.external,
             last_leg,
             tags: &marks,
         };
-        self.post_change(&posting, LastTimestamp::Of(timestamp), prefetch)?;
+        self.post_change(&posting, TimestampPlacement::Of(timestamp), prefetch)?;
         self.record_relief_reduction((plan.product_id, operation.loan_id), relief);
         Ok(())
     }
@@ -261,7 +261,7 @@ impl Book {
         let is_transient = [AccountAlreadyClosed, ExceedsCredits, ExceedsDebits].contains(&status)
             || matches!(status, LoanStatus::Payment(_));
         if is_transient && self.tail.find(id).is_none() {
-            self.burn(id);
+            self.mark_id_permanently_rejected(id);
         }
     }
 
@@ -289,7 +289,7 @@ impl Book {
                 let existing = loans.register.slot_of(loan.id);
                 let slot = existing.unwrap_or_else(|| loans.open(operation, accounts));
                 if let Some(event) = reverses.and_then(|event| loans.register.events.find(event)) {
-                    loans.register.events.reverse(event);
+                    loans.register.events.mark_reversed(event);
                 }
                 loans.register.append_event(slot, operation, (timestamp, loans.behaviour), accounts);
                 loans.store_evaluation(slot, *loan, &projection, plan.today, accounts);
@@ -299,7 +299,7 @@ impl Book {
 
     /// Returns the amount that an account can spend before it reaches its limit, or the maximum if it has
     /// none.
-    pub(crate) fn available(&self, slot: AccountSlot) -> Money {
+    pub(crate) fn spendable_amount(&self, slot: AccountSlot) -> Money {
         let account = self.accounts.get(slot);
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
         let credits = account.credits_posted.get();
@@ -311,7 +311,7 @@ impl Book {
     /// Returns the maximum amount by which an account can be debited.
     pub(crate) fn debit_capacity(&self, slot: AccountSlot) -> u128 {
         let is_bounded = self.accounts.get(slot).flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-        if is_bounded { self.available(slot).to_amount().get() } else { u128::MAX }
+        if is_bounded { self.spendable_amount(slot).to_amount().get() } else { u128::MAX }
     }
 }
 

@@ -13,7 +13,7 @@ use crate::loan::control::{Role, control_account};
 use crate::loan::order::{LoanAction, LoanOrder};
 use crate::loan::register::customer;
 use crate::plan::loan::LoanPlan;
-use crate::plan::{PaymentCheck, View};
+use crate::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
@@ -80,13 +80,13 @@ impl Book {
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Option<CreateTransferStatus> {
-        let view = View { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, overlay: None };
         // A permanently rejected id returns its original rejection, even if the payment would now be allowed.
         if view.record(TransferId::new(id)).is_some() {
             return None;
         }
         let code = Code::new(CONTROL_CODE.saturating_add(u16::from(Role::Principal.number())));
-        view.first_violation(&PaymentCheck {
+        view.first_violation(&PaymentToCheck {
             payer: (voluntary.payer, self.accounts.get(voluntary.payer)),
             payee: (voluntary.payee, Some(code)),
             amount: voluntary.amount,
@@ -108,7 +108,7 @@ impl Book {
         prefetch: &Prefetch,
     ) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
-        let view = View { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, overlay: None };
         let Some(paid) = view.record(TransferId::new(event_id)).copied() else { return };
         let Some(slot) = self.accounts.slot_of(paid.debit_account_id).filter(|_| paid.user_data_64 > 0)
         else {

@@ -8,15 +8,15 @@
 //! posting against the plan of its chain.
 
 use crate::account::{Account, AccountFlags};
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, plan_as_one_chain, run};
-use crate::loan::control::{Leg, Position, legs, legs_before_v5, legs_by_role};
+use crate::command_batch::{InternalTransferBatch, plan_as_one_chain, run};
+use crate::loan::control::{Position, TransferLeg, legs_before_v5, legs_by_role, write_legs_for_change};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::status::LoanStatus;
-use crate::plan::{Effect, SpendingKind, TransferPlan, View};
+use crate::plan::{BalanceEffect, PlanningView, SpendingKind, TransferPlan};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
@@ -26,12 +26,12 @@ use crate::transfer::{Transfer, TransferFlags};
 const SAFE_TOTAL_MAX: Amount = Amount::new(1 << 120);
 
 /// The account flags that rule out the fast path.
-const LIMITING_FLAGS: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
+const FLAGS_EXCLUDING_FAST_PATH: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
     .with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
     .with(AccountFlags::CLOSED);
 
 /// The fields shared by all transfers of a posting.
-pub(super) struct PostingTags {
+pub(super) struct SharedTransferFields {
     /// The id of the first transfer, if the client chose it.
     pub(super) first_id: Option<u128>,
     /// The payer's voluntary payment, recorded in the first transfer. See `payer.rs`.
@@ -42,20 +42,20 @@ pub(super) struct PostingTags {
 }
 
 /// A change to be posted.
-pub(super) struct Posting<'a> {
+pub(super) struct LoanChangeToPost<'a> {
     pub(super) product_id: ProductId,
     /// The change to the product's control accounts.
     pub(super) change: &'a Position,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(super) external: Option<(AccountSlot, Money)>,
     /// A further transfer that follows those of the change.
-    pub(super) last_leg: Option<Leg>,
-    pub(super) tags: &'a PostingTags,
+    pub(super) last_leg: Option<TransferLeg>,
+    pub(super) tags: &'a SharedTransferFields,
 }
 
 /// The position of the transfers' consecutive timestamps.
 #[derive(Clone, Copy)]
-pub(super) enum LastTimestamp {
+pub(super) enum TimestampPlacement {
     /// The last transfer has this timestamp.
     Of(Timestamp),
     /// The first transfer immediately follows this timestamp.
@@ -66,8 +66,8 @@ impl Book {
     /// Posts a change and returns the timestamp of its last transfer.
     pub(super) fn post_change(
         &mut self,
-        posting: &Posting<'_>,
-        timestamp: LastTimestamp,
+        posting: &LoanChangeToPost<'_>,
+        timestamp: TimestampPlacement,
         prefetch: &Prefetch,
     ) -> Result<Timestamp, LoanStatus> {
         let versions =
@@ -77,18 +77,18 @@ impl Book {
         let build_legs = match self.loans.behaviour {
             Behaviour::FIRST => legs_by_role,
             before if !before.releases_suspended_income_by_type() => legs_before_v5,
-            _newest => legs,
+            _newest => write_legs_for_change,
         };
         build_legs(&versions.controls, posting.change, posting.external, &mut leg_buffer);
         leg_buffer.extend(posting.last_leg);
         let count = u64::try_from(leg_buffer.len()).unwrap_or(u64::MAX);
         let (first, last) = match timestamp {
-            LastTimestamp::Of(last) => (last.get().saturating_add(1).saturating_sub(count), last),
-            LastTimestamp::After(before) => {
+            TimestampPlacement::Of(last) => (last.get().saturating_add(1).saturating_sub(count), last),
+            TimestampPlacement::After(before) => {
                 (before.get().saturating_add(1), Timestamp::new(before.get().saturating_add(count)))
             }
         };
-        let chain = Chain { legs: &leg_buffer, tags: posting.tags, ledger, first };
+        let chain = PostingTransferChain { legs: &leg_buffer, tags: posting.tags, ledger, first };
         let posted = if self.can_post_directly(&chain, posting.external, prefetch) {
             self.post_directly(&chain, last, prefetch);
             Ok(last)
@@ -103,20 +103,20 @@ impl Book {
     /// rejection, and balances only for accounts that have limits or are close to 128-bit overflow.
     fn can_post_directly(
         &self,
-        chain: &Chain<'_>,
+        chain: &PostingTransferChain<'_>,
         external: Option<(AccountSlot, Money)>,
         prefetch: &Prefetch,
     ) -> bool {
         let external_slot = external.map(|(slot, _)| slot);
         let accepts = |slot: AccountSlot| {
             let account = self.accounts.get(slot);
-            has_headroom(account)
-                && (external_slot == Some(slot) || !account.flags.intersects(LIMITING_FLAGS))
+            totals_are_far_from_overflow(account)
+                && (external_slot == Some(slot) || !account.flags.intersects(FLAGS_EXCLUDING_FAST_PATH))
         };
         if !chain.legs.iter().all(|leg| accepts(leg.debit) && accepts(leg.credit)) {
             return false;
         }
-        let view = View { book: self, prefetch, overlay: None };
+        let view = PlanningView { book: self, prefetch, overlay: None };
         if chain.tags.first_id.is_some_and(|id| view.record(TransferId::new(id)).is_some()) {
             return false;
         }
@@ -148,10 +148,10 @@ impl Book {
         }
     }
 
-    fn post_directly(&mut self, chain: &Chain<'_>, last: Timestamp, prefetch: &Prefetch) {
+    fn post_directly(&mut self, chain: &PostingTransferChain<'_>, last: Timestamp, prefetch: &Prefetch) {
         if cfg!(debug_assertions) {
             let transfers = chain.transfers(self);
-            let planned = plan_as_one_chain::<PostingBatch>(self, &transfers, last, prefetch);
+            let planned = plan_as_one_chain::<InternalTransferBatch>(self, &transfers, last, prefetch);
             let planned = planned.map(|plans| plans.iter().map(compared_fields).collect());
             let direct: Vec<_> =
                 (0..chain.legs.len()).map(|index| compared_fields(&chain.plan(self, index))).collect();
@@ -165,12 +165,12 @@ impl Book {
 
     fn post_chain(
         &mut self,
-        chain: &Chain<'_>,
+        chain: &PostingTransferChain<'_>,
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Result<(), LoanStatus> {
         let transfers = chain.transfers(self);
-        let outcomes = run::<PostingBatch>(self, &transfers, last, prefetch);
+        let outcomes = run::<InternalTransferBatch>(self, &transfers, last, prefetch);
         let rejection = outcomes.iter().map(|outcome| outcome.status).find(|status| {
             !matches!(status, CreateTransferStatus::Created | CreateTransferStatus::LinkedEventFailed)
         });
@@ -178,7 +178,7 @@ impl Book {
     }
 }
 
-fn has_headroom(account: &Account) -> bool {
+fn totals_are_far_from_overflow(account: &Account) -> bool {
     let sums =
         [account.debits_posted, account.debits_pending, account.credits_posted, account.credits_pending];
     sums.iter().all(|sum| *sum < SAFE_TOTAL_MAX)
@@ -190,20 +190,20 @@ fn compared_fields(plan: &TransferPlan) -> (Transfer, AccountSlot, AccountSlot) 
 }
 
 /// The transfers of a posting.
-struct Chain<'a> {
-    legs: &'a [Leg],
-    tags: &'a PostingTags,
+struct PostingTransferChain<'a> {
+    legs: &'a [TransferLeg],
+    tags: &'a SharedTransferFields,
     ledger: LedgerCode,
     /// The timestamp of the first transfer.
     first: u64,
 }
 
-impl Chain<'_> {
+impl PostingTransferChain<'_> {
     /// Builds one of the transfers, without a timestamp.
     fn transfer(&self, book: &Book, index: usize) -> Transfer {
         let Self { legs, tags, ledger, .. } = *self;
         let leg = &legs[index];
-        let generated_id = bank_id(self.timestamp(index));
+        let generated_id = bank_generated_transfer_id(self.timestamp(index));
         let is_last = index.saturating_add(1) == legs.len();
         Transfer {
             id: tags.first_id.filter(|_| index == 0).map_or(generated_id, TransferId::new),
@@ -236,7 +236,7 @@ impl Chain<'_> {
             debit: leg.debit,
             credit: leg.credit,
             chain: self.timestamp(0),
-            effect: Effect::Post,
+            effect: BalanceEffect::Post,
             spending: SpendingKind::Exempt(Timestamp::ZERO),
         }
     }
@@ -244,7 +244,7 @@ impl Chain<'_> {
 
 /// Maps a transfer's rejection to the status of its loan event. After planning, only current balances or a
 /// used id can cause a rejection, because only the bank posts to control accounts or uses its reserved ids.
-const REJECTIONS: [(CreateTransferStatus, LoanStatus); 23] = {
+const LOAN_STATUS_BY_REJECTION: [(CreateTransferStatus, LoanStatus); 23] = {
     use CreateTransferStatus as Transfer;
     use LoanStatus as Event;
     [
@@ -275,7 +275,7 @@ const REJECTIONS: [(CreateTransferStatus, LoanStatus); 23] = {
 };
 
 fn loan_status_of(status: CreateTransferStatus) -> LoanStatus {
-    let rejection = REJECTIONS.iter().find(|(transfer, _)| *transfer == status);
+    let rejection = LOAN_STATUS_BY_REJECTION.iter().find(|(transfer, _)| *transfer == status);
     rejection
         .map(|(_, event)| *event)
         .expect("a planned posting is rejected only because of current balances or a used id")

@@ -5,12 +5,12 @@ use crate::book::Book;
 use crate::loan::order::{LoanAction, LoanId, LoanOrder, Reschedule};
 use crate::loan::status::LoanStatus;
 use crate::loan::view::LoanView;
-use crate::plan::loan::{Planner, RegisterUpdate};
+use crate::plan::loan::{LoanPlanner, RegisterUpdate};
 use crate::quantity::BusinessDate;
 use fen_terms::Day;
 
 /// The first id that is tried for the planned event.
-const PREVIEW_ID: u128 = 1 << 126;
+const FIRST_PREVIEW_EVENT_ID: u128 = 1 << 126;
 
 impl Book {
     /// Returns a loan as it would be after a rescheduling that is effective on a date, by default the business
@@ -28,14 +28,14 @@ impl Book {
         if !loans.holds(loan_id) {
             return Err(LoanStatus::LoanNotFound);
         }
-        let unused = (PREVIEW_ID..u128::MAX).find(|id| loans.register.events.find(*id).is_none());
+        let unused = (FIRST_PREVIEW_EVENT_ID..u128::MAX).find(|id| loans.register.events.find(*id).is_none());
         let operation = LoanOrder {
-            id: unused.unwrap_or(PREVIEW_ID),
+            id: unused.unwrap_or(FIRST_PREVIEW_EVENT_ID),
             loan_id,
             effective_on: BusinessDate::new(effective_on.unwrap_or(loans.today()).number()),
             act: LoanAction::Reschedule(change),
         };
-        let planner = Planner {
+        let planner = LoanPlanner {
             loans,
             accounts: &self.accounts,
             purposes: &self.purposes,

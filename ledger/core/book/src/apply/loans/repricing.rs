@@ -1,6 +1,6 @@
 //! The day-end step that gives a loan the rate that its product has announced.
 
-use crate::bank_ids::{Originator, bank_id};
+use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::loan::order::{LoanAction, LoanOrder, Reschedule};
 use crate::loan::register::LoanSlot;
@@ -23,7 +23,7 @@ impl Book {
             return;
         };
         let Some(yesterday) = day.plus_days(-1) else { return };
-        let id = bank_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
+        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         let loan_id = self.loans.register.record(slot).id;

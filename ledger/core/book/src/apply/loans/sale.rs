@@ -3,7 +3,7 @@
 use crate::account::Account;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
-use crate::loan::control::{Leg, Role};
+use crate::loan::control::{Role, TransferLeg};
 use crate::loan::sale::{SALE_RESULT_CODE, sale_result_account};
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
@@ -22,7 +22,7 @@ impl Book {
         plan: &LoanPlan,
         last: Timestamp,
         prefetch: &Prefetch,
-    ) -> Result<Option<Leg>, LoanStatus> {
+    ) -> Result<Option<TransferLeg>, LoanStatus> {
         let gain = plan.sale_gain;
         if gain.is_zero() {
             return Ok(None);
@@ -41,9 +41,9 @@ impl Book {
         });
         let result = result.ok_or(LoanStatus::ControlAccountExists)?;
         Ok(Some(if gain.is_positive() {
-            Leg { debit: buyers, credit: result, amount: gain }
+            TransferLeg { debit: buyers, credit: result, amount: gain }
         } else {
-            Leg { debit: result, credit: buyers, amount: -gain }
+            TransferLeg { debit: result, credit: buyers, amount: -gain }
         }))
     }
 }

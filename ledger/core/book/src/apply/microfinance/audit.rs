@@ -87,8 +87,9 @@ impl Book {
             if security.relief.is_zero() || !self.accounts.serves(security.borrower) {
                 continue;
             }
-            let classification =
-                self.exposure(*id).map_or((0, Class::Normal, 1, false), |loan| loan.classification);
+            let classification = self
+                .secured_loan_summary(*id)
+                .map_or((0, Class::Normal, 1, false), |loan| loan.classification);
             let relief = Slice { provision: -security.relief, ..Slice::default() };
             add_to_slices(product_in(&mut portfolio, security.product_id), classification, relief);
         }
@@ -103,7 +104,10 @@ impl Book {
         for loan in self.microfinance.accounts.values().flat_map(|account| &account.loans) {
             sums.entry(loan.product_id).or_default().add(&loan.position());
             let mut expected = loan.clone();
-            expected.evaluate(loan.as_of, &self.loans.version(loan.product_id, loan.product_version).classes);
+            expected.update_fee_and_provision(
+                loan.as_of,
+                &self.loans.version(loan.product_id, loan.product_version).classes,
+            );
             let paid: Money = loan.periods.iter().map(|paid| paid.amount).sum();
             if paid != loan.repaid || loan.owed() < Money::ZERO || expected.position() != loan.position() {
                 errors

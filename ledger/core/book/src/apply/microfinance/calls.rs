@@ -3,10 +3,10 @@
 //! A party on another shard pays through the product's clearing account, a moment after the call. Until then, the
 //! amount cannot be called again.
 
-use super::lookups::Exposure;
+use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
 use crate::agreement::status::AgreementStatus;
-use crate::bank_ids::{Originator, bank_id};
+use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::loan::control::{Role, control_account};
 use crate::loan::money::Money;
@@ -37,13 +37,13 @@ fn divide_among_members(
 
 impl Book {
     /// Returns the overdue amount that no call in flight covers.
-    fn uncalled_arrears(&self, loan: &Exposure) -> Result<Money, Status> {
-        let amount = loan.overdue - self.microfinance.remote.called(loan.id);
+    fn uncalled_arrears(&self, loan: &SecuredLoanSummary) -> Result<Money, Status> {
+        let amount = loan.overdue - self.microfinance.remote.uncollected_calls_total(loan.id);
         if amount.is_positive() { Ok(amount) } else { Err(Status::NothingOverdue) }
     }
 
     /// Returns a guarantor's current liability.
-    fn liability(&self, link: &SecurityLink) -> Option<Money> {
+    fn guarantor_liability(&self, link: &SecurityLink) -> Option<Money> {
         Some(self.microfinance.secured.get(&link.loan_id)?.guarantees.get(&link.party)?.held)
     }
 
@@ -55,7 +55,7 @@ impl Book {
     ) -> OperationResult {
         let loan = self.loan_to_secure(ids)?;
         let link = loan.link(guarantor, PartyRole::Guarantor);
-        let liability = self.liability(&link).ok_or(Status::GuaranteeNotFound)?;
+        let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
         let callable = self.callable_amount(guarantor, loan.id, liability)
             - self.microfinance.remote.state(&link).called;
         let amount = self.uncalled_arrears(&loan)?.min(callable);
@@ -89,7 +89,7 @@ impl Book {
 
     fn call_party(
         &mut self,
-        loan: &Exposure,
+        loan: &SecuredLoanSummary,
         (link, amount): (SecurityLink, Money),
         context: (Timestamp, &Prefetch),
     ) -> OperationResult {
@@ -104,15 +104,15 @@ impl Book {
     /// another shard. Uses the timestamps of one loan event.
     pub(super) fn repay_from_party(
         &mut self,
-        loan: &Exposure,
+        loan: &SecuredLoanSummary,
         (link, amount): (SecurityLink, Money),
         (after, prefetch): (Timestamp, &Prefetch),
     ) -> OperationResult {
         let is_local = self.is_local(link.party);
         let account_id = if is_local { link.party } else { control_account(loan.product_id, Role::Clearing) };
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
-        let liability = self.liability(&link).unwrap_or_default();
-        let id = bank_id(Timestamp::new(after.get().saturating_add(1))).get();
+        let liability = self.guarantor_liability(&link).unwrap_or_default();
+        let id = bank_generated_transfer_id(Timestamp::new(after.get().saturating_add(1))).get();
         if let Some(key) = self.microfinance.by_id.get(&loan.id).copied() {
             self.collect_for_takings_loan(key, (payer, amount), after);
         } else {
@@ -148,7 +148,7 @@ impl Book {
     /// Records a party's payment, or its reversal if the amount is negative. `liability` is the guarantor's
     /// liability before the loan changed.
     fn record_call(&mut self, link: SecurityLink, liability: Money, amount: Money) {
-        let debt = self.exposure(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
+        let debt = self.secured_loan_summary(link.loan_id).map_or(Money::ZERO, |loan| loan.debt);
         let Some(security) = self.microfinance.secured.get_mut(&link.loan_id) else { return };
         if link.role == PartyRole::Member {
             security.group_called += amount;
@@ -169,7 +169,7 @@ impl Book {
             && let Some((link, amount)) = self.microfinance.called_repayments.remove(event_id)
         {
             self.record_clearing(link, -amount);
-            self.record_call(link, self.liability(&link).unwrap_or_default(), -amount);
+            self.record_call(link, self.guarantor_liability(&link).unwrap_or_default(), -amount);
             self.update_link(link);
         }
         self.update_security(operation.loan_id);

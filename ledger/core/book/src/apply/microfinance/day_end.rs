@@ -63,7 +63,7 @@ impl Book {
 
     /// Posts the change in the part of a loan's provision that its cover makes unnecessary.
     fn post_relief(&mut self, id: LoanId, day: Day, after: Timestamp) -> Timestamp {
-        let relief = self.exposure(id).map_or(Money::ZERO, |loan| {
+        let relief = self.secured_loan_summary(id).map_or(Money::ZERO, |loan| {
             pro_rata(loan.provision, self.recognised_cover(&loan), loan.principal)
         });
         let Some(security) = self.microfinance.secured.get_mut(&id) else { return after };

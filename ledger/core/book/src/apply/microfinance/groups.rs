@@ -1,23 +1,25 @@
 //! Applies joint-liability groups: each member is liable for the overdue amounts of the loans that the group
 //! secures. A book knows only its own members' accounts and loans; the other shards check theirs beforehand.
 
-use super::lookups::Exposure;
+use super::lookups::SecuredLoanSummary;
 use super::{OperationResult, require};
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
 use crate::loan::order::LoanId;
 use crate::loan::register::customer;
 use crate::microfinance::MicrofinanceStatus as Status;
-use crate::microfinance::security::Group;
+use crate::microfinance::security::JointLiabilityGroup;
 use crate::quantity::{AccountId, LedgerCode};
 use std::collections::BTreeSet;
 
 impl Book {
     /// Iterates over the unpaid loans in this book that a group secures. Repaid ones may be retired.
-    fn group_loans(&self, leader: AccountId) -> impl Iterator<Item = Exposure> + '_ {
+    fn group_loans(&self, leader: AccountId) -> impl Iterator<Item = SecuredLoanSummary> + '_ {
         let loans = self.microfinance.groups.get(&leader).into_iter().flat_map(|group| &group.loans);
         let owed = loans.filter(move |id| self.microfinance.secured.get(*id).is_some_and(|one| one.is_owed));
-        owed.filter_map(move |id| self.exposure(*id).filter(|loan| self.is_local(loan.account_id)))
+        owed.filter_map(move |id| {
+            self.secured_loan_summary(*id).filter(|loan| self.is_local(loan.account_id))
+        })
     }
 
     /// Checks that an account in this book can be in a leader's group.
@@ -69,7 +71,8 @@ impl Book {
         let owed = self.group_loans(leader).filter(|loan| loan.debt.is_positive());
         let owed: BTreeSet<LoanId> = owed.map(|loan| loan.id).filter(|_| !members.is_empty()).collect();
         let state = &mut self.microfinance;
-        let Group { members: previous, mut loans } = state.groups.remove(&leader).unwrap_or_default();
+        let JointLiabilityGroup { members: previous, mut loans } =
+            state.groups.remove(&leader).unwrap_or_default();
         if previous.iter().any(|member| !members.contains(member)) {
             // A repaid loan can be owed again after a reversal, but not by members who have changed since.
             for id in loans.difference(&owed) {
@@ -84,7 +87,7 @@ impl Book {
         }
         state.leaders.extend(members.iter().map(|member| (*member, leader)));
         if !members.is_empty() {
-            state.groups.insert(leader, Group { members, loans });
+            state.groups.insert(leader, JointLiabilityGroup { members, loans });
         }
     }
 

@@ -7,9 +7,9 @@ use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
 use crate::loan::view::LoanState;
-use crate::microfinance::Microfinance;
+use crate::microfinance::MicrofinanceRegister;
 use crate::microfinance::register::TakingsLoanKey;
-use crate::microfinance::remote::{LinkRequest, PartyCommitment, PartyRole, SecurityLink};
+use crate::microfinance::remote::{PartyCommitment, PartyRole, SecurityLink, SecurityLinkRequest};
 use crate::microfinance::security::{CollateralKey, LoanSecurity};
 use crate::microfinance::takings::percent_of;
 use crate::microfinance::view::{
@@ -19,7 +19,7 @@ use crate::quantity::{AccountId, LedgerCode};
 
 /// The properties of a loan of either kind that its security depends on.
 #[derive(Clone, Copy)]
-pub(super) struct Exposure {
+pub(super) struct SecuredLoanSummary {
     pub(super) id: LoanId,
     pub(super) account_id: AccountId,
     pub(super) product_id: ProductId,
@@ -37,7 +37,7 @@ pub(super) struct Exposure {
     pub(super) classification: (u32, Class, u8, bool),
 }
 
-impl Exposure {
+impl SecuredLoanSummary {
     /// Returns the link between this loan and a party.
     pub(super) const fn link(&self, party: AccountId, role: PartyRole) -> SecurityLink {
         SecurityLink { loan_id: self.id, party, role, borrower: self.account_id, product_id: self.product_id }
@@ -46,7 +46,7 @@ impl Exposure {
 
 impl Book {
     /// Returns the state of takings loans and security.
-    pub fn microfinance(&self) -> &Microfinance {
+    pub fn microfinance(&self) -> &MicrofinanceRegister {
         &self.microfinance
     }
 
@@ -82,7 +82,7 @@ impl Book {
             stage: if is_written_off { 3 } else { classes.stage(days_past_due) },
             is_non_accrual: classes.is_non_accrual(days_past_due),
             provision: loan.provision,
-            lost_principal: is_written_off.then(|| loan.balance()),
+            lost_principal: is_written_off.then(|| loan.principal_before_write_off()),
             recovered: loan.recovered(),
             next_due: loan.next_due(today),
         })
@@ -120,10 +120,10 @@ impl Book {
             .collect()
     }
 
-    pub(super) fn exposure(&self, id: LoanId) -> Option<Exposure> {
+    pub(super) fn secured_loan_summary(&self, id: LoanId) -> Option<SecuredLoanSummary> {
         let Some(key) = self.microfinance.by_id.get(&id) else { return self.ordinary_exposure(id) };
         let loan = self.takings_summary(*key)?;
-        Some(Exposure {
+        Some(SecuredLoanSummary {
             id,
             account_id: loan.account_id,
             product_id: loan.product_id,
@@ -137,7 +137,7 @@ impl Book {
         })
     }
 
-    fn ordinary_exposure(&self, id: LoanId) -> Option<Exposure> {
+    fn ordinary_exposure(&self, id: LoanId) -> Option<SecuredLoanSummary> {
         let (slot, loan) = (self.loans.register.slot_of(id)?, self.loans.view(id, &self.accounts)?);
         let (debt, overdue) = match (loan.state, loan.given_up) {
             (LoanState::WrittenOff, Some(lost)) => {
@@ -150,7 +150,7 @@ impl Book {
             _ => (Money::ZERO, Money::ZERO),
         };
         let standing = loan.standing;
-        Some(Exposure {
+        Some(SecuredLoanSummary {
             id,
             account_id: loan.account_id,
             product_id: loan.product_id,
@@ -197,7 +197,7 @@ impl Book {
     }
 
     /// Returns a loan's cover from guarantees and from collateral.
-    fn cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
+    fn guarantee_and_collateral_cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
         let guarantees = security.guarantees.iter();
         let held = guarantees
             .map(|(guarantor, guarantee)| self.callable_amount(*guarantor, id, guarantee.held))
@@ -207,14 +207,14 @@ impl Book {
     }
 
     /// Returns the part of a loan's principal that its product exempts from provisioning.
-    pub(super) fn recognised_cover(&self, loan: &Exposure) -> Money {
+    pub(super) fn recognised_cover(&self, loan: &SecuredLoanSummary) -> Money {
         let state = &self.microfinance;
         let (Some(security), Some(policy)) =
             (state.secured.get(&loan.id), state.policies.get(&loan.product_id))
         else {
             return Money::ZERO;
         };
-        let (held, pledged) = self.cover(loan.id, security);
+        let (held, pledged) = self.guarantee_and_collateral_cover(loan.id, security);
         let has_group = security.group.is_some();
         let by_group = if has_group { percent_of(loan.principal, policy.group) } else { Money::ZERO };
         (percent_of(held, policy.guarantee) + percent_of(pledged, policy.collateral) + by_group)
@@ -238,7 +238,7 @@ impl Book {
 
     /// Describes a guarantee for a loan on another shard.
     fn remote_guarantee_view(&self, PartyCommitment { link, applied }: &PartyCommitment) -> GuaranteeView {
-        let LinkRequest { amount, held, paid: called, .. } = *applied;
+        let SecurityLinkRequest { amount, held, paid: called, .. } = *applied;
         let held = self.held_locally(link.party, link.loan_id, held);
         GuaranteeView { loan_id: link.loan_id, guarantor_account_id: link.party, amount, held, called }
     }
@@ -268,9 +268,9 @@ impl Book {
 
     /// Returns the security of a loan of either kind, which may be empty, or `None` if there is no such loan.
     pub fn loan_security(&self, id: LoanId) -> Option<SecurityView> {
-        let (loan, unsecured) = (self.exposure(id)?, LoanSecurity::default());
+        let (loan, unsecured) = (self.secured_loan_summary(id)?, LoanSecurity::default());
         let security = self.microfinance.secured.get(&id).unwrap_or(&unsecured);
-        let (held, pledged) = self.cover(id, security);
+        let (held, pledged) = self.guarantee_and_collateral_cover(id, security);
         Some(SecurityView {
             loan_id: id,
             product_id: loan.product_id,

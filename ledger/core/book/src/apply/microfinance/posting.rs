@@ -1,15 +1,15 @@
 //! Posts changes of takings loans and of provision relief to a product's control accounts.
 
 use crate::account::AccountFlags;
-use crate::bank_ids::bank_id;
+use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
-use crate::loan::control::{Position, Role, legs};
+use crate::loan::control::{Position, Role, write_legs_for_change};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
 use crate::microfinance::register::TakingsLoanKey;
 use crate::microfinance::takings::TakingsLoan;
-use crate::plan::{Effect, SpendingKind, TransferPlan};
+use crate::plan::{BalanceEffect, SpendingKind, TransferPlan};
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountSlot, Code, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
@@ -65,14 +65,14 @@ impl Book {
         versions.settled.add(change);
         let ledger = versions.current().ledger;
         let mut buffer = core::mem::take(&mut self.leg_buffer);
-        legs(&versions.controls, change, details.external, &mut buffer);
+        write_legs_for_change(&versions.controls, change, details.external, &mut buffer);
         let chain = Timestamp::new(details.after.get().saturating_add(1));
         let mut timestamp = details.after;
         for (index, leg) in buffer.iter().enumerate() {
             timestamp = Timestamp::new(timestamp.get().saturating_add(1));
             let is_last = index.saturating_add(1) == buffer.len();
             let record = Transfer {
-                id: bank_id(timestamp),
+                id: bank_generated_transfer_id(timestamp),
                 debit_account_id: self.accounts.get(leg.debit).id,
                 credit_account_id: self.accounts.get(leg.credit).id,
                 amount: leg.amount.to_amount(),
@@ -85,7 +85,7 @@ impl Book {
                 ..Transfer::default()
             };
             let (debit, credit, spending) = (leg.debit, leg.credit, SpendingKind::Exempt(Timestamp::ZERO));
-            self.post(&TransferPlan { record, debit, credit, chain, effect: Effect::Post, spending });
+            self.post(&TransferPlan { record, debit, credit, chain, effect: BalanceEffect::Post, spending });
         }
         self.leg_buffer = buffer;
         timestamp
@@ -140,7 +140,10 @@ impl Book {
         let loan = &mut account.loans[key.1];
         let (woke_on, provision_before) = (loan.wakes_on, loan.provision);
         change(loan);
-        loan.evaluate(details.day, &self.loans.version(loan.product_id, loan.product_version).classes);
+        loan.update_fee_and_provision(
+            details.day,
+            &self.loans.version(loan.product_id, loan.product_version).classes,
+        );
         let (ids, wakes_on) = ((loan.product_id, loan.id), loan.wakes_on);
         let mut difference = loan.position().since(before);
         let repaid = details.external.map_or(Money::ZERO, |(_, amount)| amount.or_zero());

@@ -7,13 +7,13 @@ mod party;
 use crate::agreement::command::{AgreementAction, AgreementOrder};
 use crate::book::Book;
 use crate::loan::order::LoanId;
-use crate::microfinance::remote::{CommitmentKey, PartyRole, SecurityLink, SecurityPayload as Payload};
+use crate::microfinance::remote::{PartyCommitmentKey, PartyRole, SecurityLink, SecurityPayload as Payload};
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 
 /// Builds the operation that delivers a message.
-fn envelope(from: AccountId, to: AccountId, payload: Payload) -> AgreementOrder {
+fn message_delivery_operation(from: AccountId, to: AccountId, payload: Payload) -> AgreementOrder {
     let act = AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage { from, payload })));
     AgreementOrder { account_id: to, effective_on: BusinessDate::default(), act }
 }
@@ -101,7 +101,7 @@ impl Book {
                 return Some(Vec::new());
             }
         };
-        Some(vec![envelope(to, *from, reply)])
+        Some(vec![message_delivery_operation(to, *from, reply)])
     }
 
     /// Returns all messages that other shards have not acknowledged. Each is an operation for the shard of its
@@ -135,19 +135,19 @@ impl Book {
 
     fn request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
         let payload = Payload::Request(*link, self.microfinance.remote.state(link).request);
-        self.is_local(link.borrower).then(|| envelope(link.borrower, link.party, payload))
+        self.is_local(link.borrower).then(|| message_delivery_operation(link.borrower, link.party, payload))
     }
 
     fn group_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
         let payload =
             Payload::Group(self.group_version(leader), self.microfinance.members_of(leader).to_vec());
-        self.is_local(leader).then(|| envelope(leader, member, payload))
+        self.is_local(leader).then(|| message_delivery_operation(leader, member, payload))
     }
 
-    fn report_message(&self, key: &CommitmentKey) -> Option<AgreementOrder> {
+    fn report_message(&self, key: &PartyCommitmentKey) -> Option<AgreementOrder> {
         let link = self.microfinance.remote.commitments.get(key)?.link;
         let payload = Payload::Report(link, self.link_report(&link));
-        self.is_local(link.party).then(|| envelope(link.party, link.borrower, payload))
+        self.is_local(link.party).then(|| message_delivery_operation(link.party, link.borrower, payload))
     }
 
     fn group_version(&self, leader: AccountId) -> u64 {

@@ -17,13 +17,15 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::{Step, is_clearing, step_id};
 use crate::command::Command;
-use crate::command_batch::{Batch, EventPosition, run};
+use crate::command_batch::{BatchProcessor, EventPosition, run};
 use crate::loan::money::Money;
 use crate::microfinance::takings::TakingsLoan;
-use crate::microfinance::takings_account::{Refund, TakingsAccount};
+use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
 use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_SALE};
 use crate::outcome::Outcome;
-use crate::plan::{Effect, Overlay, SpendingKind, TransferPlan, TransferRequest, View};
+use crate::plan::{
+    BalanceEffect, PlannedChainChanges, PlanningView, SpendingKind, TransferPlan, TransferRequest,
+};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::reversal::reversed_payment_id;
@@ -45,11 +47,13 @@ const INEXACT_REVERSAL_FLAGS: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::BALANCING_CREDIT);
 
 /// A batch of transfers, extended by the repayments and refunds that they cause.
-struct TakingsBatch<B>(PhantomData<B>);
+struct BatchWithSalesRepayments<B>(PhantomData<B>);
 
-impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for TakingsBatch<B> {
+impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
+    for BatchWithSalesRepayments<B>
+{
     type Event = Transfer;
-    type Plan = (TransferPlan, Option<Box<Refund>>);
+    type Plan = (TransferPlan, Option<Box<SaleReversalRefund>>);
     type Status = B::Status;
     type Output = B::Output;
 
@@ -63,7 +67,7 @@ impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for TakingsBatch<B> 
 
     #[inline]
     fn plan(
-        view: View<'_>,
+        view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
     ) -> Result<Self::Plan, Outcome<B::Status>> {
@@ -74,11 +78,11 @@ impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for TakingsBatch<B> 
             overlay.repay_takings(view.book, slot, -refund.amount);
             overlay
         });
-        let view = View { overlay: refunded.as_ref().or(view.overlay), ..view };
+        let view = PlanningView { overlay: refunded.as_ref().or(view.overlay), ..view };
         Ok((B::plan(view, events, position)?, refund.map(|(_, refund)| Box::new(refund))))
     }
 
-    fn preview(overlay: &mut Overlay, book: &Book, (plan, refund): &Self::Plan) {
+    fn preview(overlay: &mut PlannedChainChanges, book: &Book, (plan, refund): &Self::Plan) {
         if let Some(refund) = refund {
             overlay.repay_takings(book, plan.debit, -refund.amount);
         }
@@ -130,11 +134,11 @@ impl<B: Batch<Event = Transfer, Plan = TransferPlan>> Batch for TakingsBatch<B> 
 }
 
 const fn is_posted(plan: &TransferPlan) -> bool {
-    matches!(plan.effect, Effect::Post | Effect::Settle { .. })
+    matches!(plan.effect, BalanceEffect::Post | BalanceEffect::Settle { .. })
 }
 
 /// Returns the borrower's account and the refund if a transfer reverses a sale that repaid a loan.
-fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refund)> {
+fn plan_refund(view: PlanningView<'_>, transfer: &Transfer) -> Option<(AccountSlot, SaleReversalRefund)> {
     let (book, payment) = (view.book, reversed_payment_id(transfer)?);
     let slot = book.accounts.slot_of(transfer.debit_account_id)?;
     let account = book.microfinance.account(slot)?;
@@ -143,9 +147,9 @@ fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refu
     }
     let (timestamp, chain) = (Timestamp::ZERO, Timestamp::ZERO);
     let request = TransferRequest { transfer, timestamp, chain, initiator: Originator::Client };
-    let Ok(SpendingKind::Reversal(_)) = view.spending(request) else { return None };
+    let Ok(SpendingKind::Reversal(_)) = view.classify_spending(request) else { return None };
     // A sale of the same chain has repaid nothing yet, and reversing it there refunds nothing.
-    let posted = View { overlay: None, ..view };
+    let posted = PlanningView { overlay: None, ..view };
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
     let sale = posted.record(payment).filter(is_credit);
     let refund = match sale.or_else(|| posted.record(step_id(payment, Step::Leg)).filter(is_credit)) {
@@ -156,7 +160,7 @@ fn plan_refund(view: View<'_>, transfer: &Transfer) -> Option<(AccountSlot, Refu
     // Earlier refunds of the chain may already return a part of what the loan has received.
     let (planned, _) = view.overlay.map_or((Money::ZERO, false), |overlay| overlay.planned_takings(slot));
     let amount = refund.amount.min(account.loans[refund.loan].repaid + planned.min(Money::ZERO));
-    amount.is_positive().then_some((slot, Refund { amount, ..refund }))
+    amount.is_positive().then_some((slot, SaleReversalRefund { amount, ..refund }))
 }
 
 impl Book {
@@ -177,7 +181,7 @@ impl Book {
     }
 
     /// Runs a client's transfers, whose timestamps end at `last`.
-    pub(crate) fn run_transfers<B: Batch<Event = Transfer, Plan = TransferPlan>>(
+    pub(crate) fn run_transfers<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>>(
         &mut self,
         events: &[Transfer],
         last: Timestamp,
@@ -189,13 +193,13 @@ impl Book {
             return run::<B>(self, events, last, prefetch);
         }
         let shifted = Timestamp::new(last.get().saturating_add(REFUND_TIMESTAMPS));
-        run::<TakingsBatch<B>>(self, events, shifted, prefetch)
+        run::<BatchWithSalesRepayments<B>>(self, events, shifted, prefetch)
     }
 
     #[inline(never)]
     fn repay_from_sale(&mut self, plan: &TransferPlan) {
         let (slot, sale) = (plan.credit, &plan.record);
-        let Some(index) = self.microfinance.account(slot).and_then(TakingsAccount::active) else {
+        let Some(index) = self.microfinance.account(slot).and_then(TakingsAccount::active_loan_index) else {
             return;
         };
         let loan = self.microfinance.loan((slot, index));
@@ -204,11 +208,11 @@ impl Book {
         let is_unidentified =
             is_clearing(sale.debit_account_id) && sale.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let paid_on = (!is_unidentified).then(|| self.loans.today());
-        self.post_share(slot, Refund { loan: index, amount, paid_on }, sale.timestamp);
+        self.post_share(slot, SaleReversalRefund { loan: index, amount, paid_on }, sale.timestamp);
     }
 
     /// Posts a share of a sale, described by the refund that would reverse it.
-    fn post_share(&mut self, slot: AccountSlot, share: Refund, after: Timestamp) {
+    fn post_share(&mut self, slot: AccountSlot, share: SaleReversalRefund, after: Timestamp) {
         let (amount, day) = (share.amount, self.loans.today());
         if !amount.is_positive() || !self.has_safe_totals(slot) {
             return;
@@ -223,7 +227,7 @@ impl Book {
     }
 
     #[cold]
-    fn post_refund(&mut self, reversal: &TransferPlan, refund: Refund) {
+    fn post_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
         let (slot, day) = (reversal.debit, self.loans.today());
         let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan)).repaid);
         let after = Timestamp::new(reversal.record.timestamp.get().saturating_sub(REFUND_TIMESTAMPS + 1));
@@ -237,7 +241,7 @@ impl Book {
         });
         if reversal.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             let in_flight = &mut self.microfinance.account_mut(slot).refunds_in_flight;
-            in_flight.insert(reversal.record.id, Refund { amount, ..refund });
+            in_flight.insert(reversal.record.id, SaleReversalRefund { amount, ..refund });
         }
     }
 
@@ -245,13 +249,13 @@ impl Book {
     /// loan again.
     #[cold]
     fn end_refund_in_flight(&mut self, plan: &TransferPlan) {
-        if matches!(plan.effect, Effect::Reserve(_)) {
+        if matches!(plan.effect, BalanceEffect::Reserve(_)) {
             return;
         }
         let refund = self.microfinance.account_mut(plan.debit).refunds_in_flight.remove(&plan.record.id);
-        if let (Some(refund), Effect::Release { .. }) = (refund, plan.effect) {
+        if let (Some(refund), BalanceEffect::Release { .. }) = (refund, plan.effect) {
             let amount = refund.amount.min(self.microfinance.loan((plan.debit, refund.loan)).owed());
-            self.post_share(plan.debit, Refund { amount, ..refund }, plan.record.timestamp);
+            self.post_share(plan.debit, SaleReversalRefund { amount, ..refund }, plan.record.timestamp);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Applies guarantees, collateral and cover policies, and keeps holds in step with their loans.
 
-use super::lookups::Exposure;
+use super::lookups::SecuredLoanSummary;
 use super::takings::require_positive;
 use super::{OperationResult, check_id, require};
 use crate::agreement::status::AgreementStatus;
@@ -12,9 +12,9 @@ use crate::loan::register::customer;
 use crate::loan::status::LoanStatus;
 use crate::microfinance::remote::{PartyRole, SecurityLink};
 use crate::microfinance::security::{
-    Collateral, CollateralKey, Guarantee, LoanSecurity, SECURITIES_MAX, VALUATIONS_MAX,
+    Collateral, CollateralKey, Guarantee, LoanSecurity, RETAINED_VALUATIONS_MAX, SECURITIES_PER_LOAN_MAX,
 };
-use crate::microfinance::{CollateralKind, CoverPolicy, MicrofinanceStatus as Status};
+use crate::microfinance::{CollateralKind, MicrofinanceStatus as Status, ProvisionCoverPolicy};
 use crate::purpose::register::HOLDS_MAX;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_terms::Day;
@@ -25,13 +25,13 @@ impl Book {
     pub(super) fn loan_to_secure(
         &self,
         (account, id): (AccountId, LoanId),
-    ) -> Result<Exposure, AgreementStatus> {
-        let exposure = self.exposure(id).filter(|exposure| exposure.account_id == account);
+    ) -> Result<SecuredLoanSummary, AgreementStatus> {
+        let exposure = self.secured_loan_summary(id).filter(|exposure| exposure.account_id == account);
         exposure.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
     }
 
     /// Returns a loan's security, which is created if necessary.
-    pub(super) fn security_mut(&mut self, loan: &Exposure) -> &mut LoanSecurity {
+    pub(super) fn security_mut(&mut self, loan: &SecuredLoanSummary) -> &mut LoanSecurity {
         self.microfinance.secured.entry(loan.id).or_insert_with(|| LoanSecurity {
             borrower: loan.account_id,
             product_id: loan.product_id,
@@ -50,7 +50,7 @@ impl Book {
     /// Adjusts the guarantors' holds to the loan's debt, and schedules its provision relief for day-end.
     #[cold]
     fn update_holds(&mut self, id: LoanId) {
-        let debt = self.exposure(id).map_or(Money::ZERO, |exposure| exposure.debt);
+        let debt = self.secured_loan_summary(id).map_or(Money::ZERO, |exposure| exposure.debt);
         let Some(security) = self.microfinance.secured.get_mut(&id) else { return };
         let was_owed = core::mem::replace(&mut security.is_owed, debt.is_positive());
         let mut changes = Vec::new();
@@ -88,7 +88,7 @@ impl Book {
 
     pub(super) fn schedule_relief_for_item(&mut self, key: CollateralKey) {
         if self.is_local(key.0) {
-            self.microfinance.remote.revalue(key);
+            self.microfinance.remote.queue_cover_reports(key);
         }
         let day = self.tomorrow();
         let loans = self.microfinance.collateral.get(&key).into_iter().flat_map(|item| &item.loans);
@@ -168,7 +168,7 @@ impl Book {
             self.check_guarantor(&loan.link(guarantor, PartyRole::Guarantor), loan.ledger, amount)?;
         }
         require(
-            guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_MAX),
+            guarantees.is_none_or(|guarantees| guarantees.len() < SECURITIES_PER_LOAN_MAX),
             Status::TooMuchSecurity,
         )?;
         let guarantee =
@@ -211,7 +211,7 @@ impl Book {
         }
         let new = || Collateral { kind, valuations: Vec::new(), loans: BTreeSet::new() };
         let valuations = &mut self.microfinance.collateral.entry(key).or_insert_with(new).valuations;
-        if valuations.len() == VALUATIONS_MAX {
+        if valuations.len() == RETAINED_VALUATIONS_MAX {
             valuations.remove(0);
         }
         valuations.push((today, value));
@@ -235,7 +235,10 @@ impl Book {
         if !self.is_confirmed_remote(key.0) {
             self.check_item(key, loan.ledger, amount)?;
         }
-        require(pledges.is_none_or(|pledges| pledges.len() < SECURITIES_MAX), Status::TooMuchSecurity)?;
+        require(
+            pledges.is_none_or(|pledges| pledges.len() < SECURITIES_PER_LOAN_MAX),
+            Status::TooMuchSecurity,
+        )?;
         self.security_mut(&loan).pledges.insert(key, amount);
         if let Some(item) = self.microfinance.collateral.get_mut(&key) {
             item.loans.insert(loan.id);
@@ -261,7 +264,11 @@ impl Book {
         Ok(())
     }
 
-    pub(super) fn set_cover_policy(&mut self, product_id: ProductId, policy: CoverPolicy) -> OperationResult {
+    pub(super) fn set_cover_policy(
+        &mut self,
+        product_id: ProductId,
+        policy: ProvisionCoverPolicy,
+    ) -> OperationResult {
         let weights = [policy.guarantee, policy.collateral, policy.group];
         require(!weights.iter().any(|weight| weight.exceeds_hundred()), Status::WeightAboveHundred)?;
         require(self.loans.product(product_id).is_some(), AgreementStatus::ProductNotFound)?;

@@ -18,7 +18,7 @@ use crate::microfinance::{
     MicrofinanceStatus as Status, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_WRITE_OFF_CODE,
     TakingsTerms,
 };
-use crate::plan::{PaymentCheck, View};
+use crate::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
 use fen_terms::Day;
@@ -164,14 +164,16 @@ impl Book {
         let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
         let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
         if !voluntary.is_zero() && payer.flags.contains(AccountFlags::RESTRICTED) {
-            let check = PaymentCheck {
+            let check = PaymentToCheck {
                 payer: (key.0, payer),
                 payee: (payee, None),
                 amount: voluntary,
                 today,
                 repays_own_debt: true,
             };
-            if let Some(status) = (View { book: self, prefetch, overlay: None }).first_violation(&check) {
+            if let Some(status) =
+                (PlanningView { book: self, prefetch, overlay: None }).first_violation(&check)
+            {
                 return Err(AgreementStatus::Payment(status));
             }
             self.count_operation_payment(

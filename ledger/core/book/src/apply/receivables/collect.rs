@@ -5,9 +5,9 @@
 //! not available for other claims, and no further day is closed in the same chunk.
 
 use crate::account::AccountFlags;
-use crate::bank_ids::{Originator, bank_id};
+use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
-use crate::command_batch::{PostingBatch, run};
+use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::available_balance;
 use crate::day_end_item::DayEndItem;
 use crate::home::{Home, home};
@@ -21,7 +21,9 @@ use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, TransferId};
 use crate::receivables::order::LateTerms;
 use crate::receivables::register::day;
-use crate::receivables::tables::{Assignment, Claim, Hand, IN_FLIGHT, Part, VALUE_DATED};
+use crate::receivables::tables::{
+    Assignment, Claim, ClaimPart, FLAG_PAYMENT_IN_FLIGHT, FLAG_VALUE_DATED, Hand,
+};
 use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
@@ -32,7 +34,7 @@ use sha2::{Digest, Sha256};
 const TIMESTAMPS_PER_BUDGET_UNIT: u64 = 64;
 
 /// A payment for one part of a claim.
-struct PartPayment {
+struct ClaimPartPayment {
     claim: u32,
     kind: Hand,
     holder: AccountId,
@@ -166,7 +168,7 @@ impl Book {
             let penalty =
                 late.penalty(cumulative_share(after)).saturating_sub(late.penalty(cumulative_share(before)));
             before = after;
-            let due = PartPayment {
+            let due = ClaimPartPayment {
                 claim: claim_index,
                 kind: Hand::Paid,
                 holder,
@@ -181,7 +183,7 @@ impl Book {
             if let Some(payer) = payer {
                 let amount = late.affordable_amount(self.payment_capacity(payer), unpaid);
                 let price = amount.saturating_add(late.penalty(amount));
-                let recourse = PartPayment {
+                let recourse = ClaimPartPayment {
                     claim: claim_index,
                     kind: Hand::Returned,
                     holder,
@@ -210,15 +212,15 @@ impl Book {
         let Some(product) = self.loans.product(claim.product) else { return };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
         let terms = SpecifiedTerms { periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
-        let parts: Vec<Part> = self.receivables.parts_of(claim_index).copied().collect();
+        let parts: Vec<ClaimPart> = self.receivables.parts_of(claim_index).copied().collect();
         let bank_parts =
             parts.into_iter().filter(|part| part.reserved_for == 0 && self.is_bank_account(part.holder));
-        let bank_parts: Vec<Part> = bank_parts.collect();
+        let bank_parts: Vec<ClaimPart> = bank_parts.collect();
         let amount = bank_parts.iter().fold(0_u128, |sum, part| sum.saturating_add(part.amount));
         if amount == 0 {
             return;
         }
-        let id = bank_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
+        let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         // Use the receivable's id so that users can find the loan, unless a loan with that id exists.
         let is_id_unused = self.loans.loan(claim.id, &self.accounts).is_none();
@@ -240,9 +242,9 @@ impl Book {
             // The claim remains overdue, and the next day-end retries.
             return;
         }
-        for Part { holder, guarantor, amount, .. } in bank_parts {
+        for ClaimPart { holder, guarantor, amount, .. } in bank_parts {
             let payer = claim.debtor;
-            let due = PartPayment {
+            let due = ClaimPartPayment {
                 claim: claim_index,
                 kind: Hand::Paid,
                 holder,
@@ -286,7 +288,7 @@ impl Book {
     /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet.
     fn dues_in_flight_from(&self, payer: AccountId) -> u128 {
         let in_flight = self.receivables.in_flight_assignments();
-        let ordered = in_flight.filter(|payment| payment.to == payer && payment.has(VALUE_DATED));
+        let ordered = in_flight.filter(|payment| payment.to == payer && payment.has(FLAG_VALUE_DATED));
         ordered.fold(0, |sum: u128, payment| sum.saturating_add(payment.price))
     }
 
@@ -294,7 +296,7 @@ impl Book {
     /// the payment is rejected.
     fn pay_part(
         &mut self,
-        due: &PartPayment,
+        due: &ClaimPartPayment,
         on: Day,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
@@ -307,7 +309,7 @@ impl Book {
         let is_local = |account| self.accounts.slot_of(account).is_some();
         let is_same_shard = is_local(due.holder) && is_local(due.payer);
         let id = if is_same_shard {
-            bank_id(*timestamp).get()
+            bank_generated_transfer_id(*timestamp).get()
         } else {
             cross_shard_payment_id(claim.id, due.holder, *timestamp)
         };
@@ -322,13 +324,13 @@ impl Book {
                 code: Code::new(if due.kind == Hand::Paid { DUE_CODE } else { RECOURSE_CODE }),
                 ..Transfer::default()
             };
-            let paid = run::<PostingBatch>(self, &[payment], *timestamp, prefetch);
+            let paid = run::<InternalTransferBatch>(self, &[payment], *timestamp, prefetch);
             if paid.first().is_none_or(|outcome| outcome.status != CreateTransferStatus::Created) {
                 return false;
             }
         }
         let value_dated =
-            if self.behaviour().pays_remote_holders_on_the_due_date() { VALUE_DATED } else { 0 };
+            if self.behaviour().pays_remote_holders_on_the_due_date() { FLAG_VALUE_DATED } else { 0 };
         let assignment = self.receivables.record_assignment(Assignment {
             id,
             from: due.holder,
@@ -338,7 +340,7 @@ impl Book {
             claim: due.claim,
             on: on.number(),
             kind: u16::from(due.kind.number()),
-            state: if is_same_shard { 0 } else { IN_FLIGHT | value_dated },
+            state: if is_same_shard { 0 } else { FLAG_PAYMENT_IN_FLIGHT | value_dated },
             ..Assignment::default()
         });
         self.reserve_parts(assignment, Some(due.guarantor));

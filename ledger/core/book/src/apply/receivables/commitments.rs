@@ -12,7 +12,7 @@
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
-use crate::plan::{PaymentCheck, View};
+use crate::plan::{PaymentToCheck, PlanningView};
 use crate::prefetch::Prefetch;
 use crate::purpose::register::AccountRestrictions;
 use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp};
@@ -47,7 +47,7 @@ impl Book {
             return None;
         }
         let code = self.accounts.slot_of(payee).map(|payee| self.accounts.get(payee).code);
-        View { book: self, prefetch, overlay: None }.first_violation(&PaymentCheck {
+        PlanningView { book: self, prefetch, overlay: None }.first_violation(&PaymentToCheck {
             payer: (slot, self.accounts.get(slot)),
             payee: (payee, code),
             amount,

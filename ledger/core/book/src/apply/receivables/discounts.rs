@@ -1,9 +1,9 @@
 //! Day-end recognition of discount income on the parts of claims that the bank has purchased.
 
 use crate::account::{Account, AccountFlags};
-use crate::bank_ids::{ONES, bank_id};
+use crate::bank_ids::{LOW_64_BITS_MASK, bank_generated_transfer_id};
 use crate::book::Book;
-use crate::command_batch::{AccountBatch, PostingBatch, run};
+use crate::command_batch::{AccountBatch, InternalTransferBatch, run};
 use crate::loan::day_end::PRODUCTS_PER_UNIT;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
@@ -19,7 +19,10 @@ const ACCRUED_DISCOUNT_ROLE: u128 = 0xf9;
 /// same code, so that the general ledger is that of a single shard.
 fn accrued_discount_account(ledger: LedgerCode, code: Code) -> AccountId {
     AccountId::new(
-        ONES << 64 | u128::from(code.get()) << 40 | u128::from(ledger.get()) << 8 | ACCRUED_DISCOUNT_ROLE,
+        LOW_64_BITS_MASK << 64
+            | u128::from(code.get()) << 40
+            | u128::from(ledger.get()) << 8
+            | ACCRUED_DISCOUNT_ROLE,
     )
 }
 
@@ -84,7 +87,7 @@ impl Book {
         *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
         let (debit, credit) = if amount > 0 { (holder, income) } else { (income, holder) };
         let transfer = Transfer {
-            id: bank_id(*timestamp),
+            id: bank_generated_transfer_id(*timestamp),
             debit_account_id: debit,
             credit_account_id: credit,
             amount: Amount::new(amount.unsigned_abs()),
@@ -92,7 +95,7 @@ impl Book {
             code: Code::new(DISCOUNT_CODE),
             ..Transfer::default()
         };
-        let outcomes = run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
+        let outcomes = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
         outcomes.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created)
     }
 

@@ -12,16 +12,18 @@ use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
 use crate::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
-use crate::receivables::register::{PartFilter, day};
+use crate::receivables::register::{ClaimPartFilter, day};
 use crate::receivables::status::ReceivableStatus as Status;
-use crate::receivables::tables::{Assignment, Claim, FAILED, Hand, IN_FLIGHT, NEVER, WITH_RECOURSE};
+use crate::receivables::tables::{
+    Assignment, Claim, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_WITH_RECOURSE, Hand, NO_WAKE_DAY,
+};
 use crate::receivables::{AMOUNT_MAX, PARTS_MAX};
 use crate::reversal::reversed_payment_id;
 use crate::status::CreateTransferStatus;
 use fen_terms::Day;
 
 /// The terms of a claim that a debtor confirms.
-struct Confirmation {
+struct ConfirmedClaimTerms {
     supplier: AccountId,
     amount: Amount,
     due_on: Day,
@@ -46,7 +48,7 @@ impl Book {
         }
         let status = match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere: is_on_other_shard, late } => {
-                let request = Confirmation {
+                let request = ConfirmedClaimTerms {
                     supplier: *supplier,
                     amount: *amount,
                     due_on: *due_on,
@@ -136,7 +138,7 @@ impl Book {
         &mut self,
         debtor: AccountId,
         id: u128,
-        request: &Confirmation,
+        request: &ConfirmedClaimTerms,
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> AgreementStatus {
         let (slot, ledger) = match self.plan_confirmation(debtor, id, request, timestamp) {
@@ -159,7 +161,7 @@ impl Book {
             ledger,
             due_on: request.due_on.number(),
             confirmed_on: on,
-            wakes_on: request.due_on.plus_days(1).map_or(NEVER, Day::number),
+            wakes_on: request.due_on.plus_days(1).map_or(NO_WAKE_DAY, Day::number),
             penalty_rate: request.late.penalty_rate,
             product: request.late.product_id,
             ..Claim::default()
@@ -184,7 +186,7 @@ impl Book {
         &self,
         debtor: AccountId,
         id: u128,
-        request: &Confirmation,
+        request: &ConfirmedClaimTerms,
         timestamp: Timestamp,
     ) -> Result<(AccountSlot, LedgerCode), Status> {
         if id == 0 {
@@ -295,7 +297,7 @@ impl Book {
         price: Option<Amount>,
     ) -> Status {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
-        if existing.has(FAILED) {
+        if existing.has(FLAG_PAYMENT_REJECTED) {
             Status::IdAlreadyFailed
         } else if self.receivables.claim(existing.claim).id != id {
             Status::ExistsWithDifferentReceivableId
@@ -305,7 +307,7 @@ impl Book {
             Status::ExistsWithDifferentAmount
         } else if existing.kind() != Some(kind) || price.is_some_and(|price| price.get() != existing.price) {
             Status::ExistsWithDifferentPrice
-        } else if existing.has(WITH_RECOURSE) != request.with_recourse {
+        } else if existing.has(FLAG_WITH_RECOURSE) != request.with_recourse {
             Status::ExistsWithDifferentRecourse
         } else {
             Status::Exists
@@ -321,7 +323,7 @@ impl Book {
         (price, state): (Amount, u16),
         timestamp: Timestamp,
     ) {
-        let recourse = if request.with_recourse { WITH_RECOURSE } else { 0 };
+        let recourse = if request.with_recourse { FLAG_WITH_RECOURSE } else { 0 };
         let assignment = self.receivables.record_assignment(Assignment {
             id: request.id,
             from: request.from,
@@ -335,7 +337,7 @@ impl Book {
             ..Assignment::default()
         });
         self.reserve_parts(assignment, None);
-        if state & IN_FLIGHT == 0 {
+        if state & FLAG_PAYMENT_IN_FLIGHT == 0 {
             self.complete_assignment(assignment, true);
             self.update_discounts(assignment);
         }
@@ -365,8 +367,11 @@ impl Book {
     /// Reserves the parts covered by an assignment, for all guarantors or for one.
     pub(super) fn reserve_parts(&mut self, assignment: u32, guarantor: Option<u32>) {
         let Assignment { claim, from, amount, .. } = *self.receivables.assignment(assignment);
-        let taken =
-            self.receivables.take(claim, PartFilter { holder: from, guarantor, reserved_for: 0 }, amount);
+        let taken = self.receivables.remove_from_oldest_parts(
+            claim,
+            ClaimPartFilter { holder: from, guarantor, reserved_for: 0 },
+            amount,
+        );
         for (guarantor, amount) in taken {
             self.receivables.add_part(claim, (from, guarantor, assignment.saturating_add(1)), amount);
         }
@@ -377,19 +382,19 @@ impl Book {
         let Assignment { claim, from, to, amount, .. } = *self.receivables.assignment(assignment);
         let existing = *self.receivables.assignment(assignment);
         let selector =
-            PartFilter { holder: from, guarantor: None, reserved_for: assignment.saturating_add(1) };
-        for (guarantor, amount) in self.receivables.take(claim, selector, amount) {
+            ClaimPartFilter { holder: from, guarantor: None, reserved_for: assignment.saturating_add(1) };
+        for (guarantor, amount) in self.receivables.remove_from_oldest_parts(claim, selector, amount) {
             if !is_paid {
                 self.receivables.add_part(claim, (from, guarantor, 0), amount);
                 continue;
             }
             let guarantor = match existing.kind() {
                 Some(Hand::Paid) => {
-                    self.receivables.pay(claim, amount);
+                    self.receivables.record_debtor_payment(claim, amount);
                     continue;
                 }
                 Some(Hand::Returned) => self.receivables.previous_guarantor(guarantor),
-                _ if existing.has(WITH_RECOURSE) => self.receivables.intern_guarantor(from, guarantor),
+                _ if existing.has(FLAG_WITH_RECOURSE) => self.receivables.intern_guarantor(from, guarantor),
                 _ => guarantor,
             };
             let guarantor = self.receivables.guarantors_excluding(to, guarantor);
@@ -408,7 +413,7 @@ impl Book {
         let created = AgreementStatus::Receivable(Status::Created);
         let is_local = |account| self.accounts.slot_of(account).is_some();
         if !is_local(request.from) || !is_local(request.to) {
-            self.assign_part(claim_index, request, Hand::Sold, (price, IN_FLIGHT), timestamp);
+            self.assign_part(claim_index, request, Hand::Sold, (price, FLAG_PAYMENT_IN_FLIGHT), timestamp);
             return created;
         }
         let payment = self.sale_payment(&Assignment::for_sale(claim_index, request, price));
@@ -434,7 +439,7 @@ impl Book {
             return Status::NothingUnderWay;
         };
         let amount = existing.amount;
-        if existing.has(FAILED)
+        if existing.has(FLAG_PAYMENT_REJECTED)
             && is_paid
             && self.behaviour().settles_sales_paid_after_failure()
             && self.receivables.held_by(existing.claim, existing.from) >= amount
@@ -447,8 +452,12 @@ impl Book {
             self.update_discounts(assignment_index);
             return Status::Created;
         }
-        if !existing.has(IN_FLIGHT) {
-            return if existing.has(FAILED) == is_paid { Status::NothingUnderWay } else { Status::Exists };
+        if !existing.has(FLAG_PAYMENT_IN_FLIGHT) {
+            return if existing.has(FLAG_PAYMENT_REJECTED) == is_paid {
+                Status::NothingUnderWay
+            } else {
+                Status::Exists
+            };
         }
         self.complete_assignment(assignment_index, is_paid);
         self.receivables.complete_payment(assignment_index, is_paid);

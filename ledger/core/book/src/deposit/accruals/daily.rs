@@ -1,6 +1,6 @@
 //! Accrues interest on deposit accounts.
 
-use super::{AccrualKey, STANDARD_RATES};
+use super::{AccrualKey, STANDARD_RATES_KEY};
 use crate::deposit::product::DepositProduct;
 use crate::deposit::register::{Deposits, day};
 use fen_deposits::{Accruing, DepositTerms};
@@ -28,13 +28,13 @@ impl Deposits {
     /// keep their version.
     pub(crate) fn group_of(&self, index: u32) -> u32 {
         let version = self.record(index).version;
-        let product = self.version(version);
+        let product = self.product_version_at(version);
         if product.terms.term.is_some() { version } else { self.first_savings_version(product.id) }
     }
 
     /// Returns the product version under which a group accrues.
     pub(crate) fn accrual_product(&self, group: u32) -> &DepositProduct {
-        let product = self.version(group);
+        let product = self.product_version_at(group);
         if product.terms.term.is_some() {
             return product;
         }
@@ -46,13 +46,17 @@ impl Deposits {
         let (group, opened_on) = (self.group_of(index), self.record(index).opened_on);
         let has_introductory_rates =
             self.accrual_product(group).terms.has_introductory_rates(day(opened_on), today);
-        (group, if has_introductory_rates { opened_on } else { STANDARD_RATES })
+        (group, if has_introductory_rates { opened_on } else { STANDARD_RATES_KEY })
     }
 
     /// Returns the terms under which the deposits with this key accrue.
     pub(crate) fn terms_for_key(&self, (group, opened_on): AccrualKey) -> Cow<'_, DepositTerms> {
         let terms = &self.accrual_product(group).terms;
-        if opened_on == STANDARD_RATES { Cow::Borrowed(terms) } else { terms.since_opening(day(opened_on)) }
+        if opened_on == STANDARD_RATES_KEY {
+            Cow::Borrowed(terms)
+        } else {
+            terms.since_opening(day(opened_on))
+        }
     }
 
     /// Returns a cache for looking up the terms of many deposits in sequence.
@@ -68,7 +72,7 @@ impl Deposits {
     /// Requeues the deposits whose introductory period has ended by `today`.
     pub(crate) fn end_introductory_rates(&mut self, today: Day) {
         let is_expired = |(group, opened_on): &AccrualKey| {
-            *opened_on != STANDARD_RATES
+            *opened_on != STANDARD_RATES_KEY
                 && !self.accrual_product(*group).terms.has_introductory_rates(day(*opened_on), today)
         };
         let expired: Vec<AccrualKey> =
@@ -87,7 +91,7 @@ impl Deposits {
     /// Returns the first day whose interest has not been posted yet.
     pub(crate) fn accrues_from(&self, index: u32) -> Day {
         let record = self.record(index);
-        let terms = &self.version(record.version).terms;
+        let terms = &self.product_version_at(record.version).terms;
         let from = day(record.from);
         if terms.term.is_none() || record.from <= record.opened_on {
             return from;

@@ -1,6 +1,6 @@
 //! The operations of the deposit register on interest that has been paid.
 
-use super::PaidInterest;
+use super::NonEarningInterestState;
 use crate::deposit::register::Deposits;
 use fen_terms::Day;
 
@@ -11,13 +11,13 @@ impl Deposits {
     }
 
     /// Returns a deposit's tracked state.
-    pub(crate) fn paid_interest(&self, index: u32) -> Option<PaidInterest> {
+    pub(crate) fn paid_interest(&self, index: u32) -> Option<NonEarningInterestState> {
         let reversals = self.details.reversals_of(index);
-        self.value_days.get(index).map(|paid| PaidInterest { reversals, ..paid })
+        self.value_days.get(index).map(|paid| NonEarningInterestState { reversals, ..paid })
     }
 
     /// Stores a deposit's tracked state.
-    pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &PaidInterest) {
+    pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &NonEarningInterestState) {
         self.value_days.insert(index, paid);
         let mut reversals = paid.reversals.clone();
         if !reversals.is_empty() {
@@ -31,7 +31,7 @@ impl Deposits {
     pub(crate) fn update_paid_interest(
         &mut self,
         index: u32,
-        change: impl FnOnce(&mut PaidInterest),
+        change: impl FnOnce(&mut NonEarningInterestState),
     ) -> bool {
         let Some(mut paid) = self.paid_interest(index) else { return false };
         change(&mut paid);
@@ -48,7 +48,9 @@ impl Deposits {
     /// Returns the part of a balance that is non-earning interest.
     pub(in crate::deposit) fn idle(&self, index: u32, balance: i128) -> i128 {
         let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
-        self.value_days.idle(index, value_dated_balance).unwrap_or_else(|| self.record(index).idle)
+        self.value_days
+            .non_earning_amount(index, value_dated_balance)
+            .unwrap_or_else(|| self.record(index).idle)
     }
 
     /// Updates the non-earning interest in the deposit's record.
@@ -64,7 +66,7 @@ impl Deposits {
         self.refresh_non_earning_interest(index, balance);
         if self.value_days.has_day_ended(index, today) {
             let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
-            self.update_paid_interest(index, |paid| paid.begin(today, value_dated_balance));
+            self.update_paid_interest(index, |paid| paid.advance_to_day(today, value_dated_balance));
         }
     }
 }

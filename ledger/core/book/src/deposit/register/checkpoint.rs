@@ -1,12 +1,12 @@
 //! Writes the deposit register to a checkpoint, restores it, and supplies its bytes for the digest.
 
 use super::{ClosingBalanceTable, DepositRecord, DepositTable, Deposits, day};
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::deposit::PRODUCTS_MAX;
 use crate::deposit::details::DepositDetails;
 use crate::deposit::index::{to_u32, to_usize};
 use crate::deposit::overdrafts::PastOverdrafts;
-use crate::deposit::paid_interest::PaidInterest;
+use crate::deposit::paid_interest::NonEarningInterestState;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweeps;
 use crate::deposit::value_days::{PackedTable, ValueDays};
@@ -42,7 +42,7 @@ impl Deposits {
     /// Serializes the products and table lengths in a self-delimiting format. Empty for a book without
     /// deposits.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         if self.is_empty() {
             return writer.bytes;
         }
@@ -68,7 +68,7 @@ impl Deposits {
     }
 
     /// Writes the fields added after the original deposit format. Writes nothing if none is in use.
-    fn write_extensions(&self, writer: &mut Writer) {
+    fn write_extensions(&self, writer: &mut FieldWriter) {
         let extended = self.versions.iter().enumerate().filter(|(_, product)| product.has_extended_fields());
         let extended: Vec<(usize, &DepositProduct)> = extended.collect();
         let value_days = self.value_days.table.len();
@@ -99,7 +99,7 @@ impl Deposits {
         }
     }
 
-    fn read_extensions(&mut self, reader: &mut Reader<'_>, mut value_days: PackedTable) -> Option<()> {
+    fn read_extensions(&mut self, reader: &mut FieldReader<'_>, mut value_days: PackedTable) -> Option<()> {
         if reader.has_only_zeros() {
             return value_days.restore_len(0).then_some(());
         }
@@ -129,7 +129,7 @@ impl Deposits {
         self.value_days = ValueDays::restore(value_days)?;
         if format_version == 2 {
             // In this format, each deposit's value days were stored inline rather than in their own pages.
-            let paid = reader.map(|reader| Some((reader.u32()?, PaidInterest::read(reader)?)))?;
+            let paid = reader.map(|reader| Some((reader.u32()?, NonEarningInterestState::read(reader)?)))?;
             for (index, paid) in &paid {
                 self.value_days.insert(*index, paid);
             }
@@ -162,7 +162,7 @@ impl Deposits {
         value_days: PackedTable,
     ) -> Option<Self> {
         let mut deposits = Self { records, steps, ..Self::default() };
-        let mut reader = Reader::new(bytes);
+        let mut reader = FieldReader::new(bytes);
         if !reader.is_at_end() {
             for _ in 0..reader.u32()? {
                 deposits.versions.push(reader.deposit_product()?);

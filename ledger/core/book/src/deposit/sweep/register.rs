@@ -8,6 +8,6 @@ impl Deposits {
     pub(crate) fn sweepable_deposit(&self, slot: AccountSlot) -> Option<u32> {
         let index = self.of_account(slot)?;
         let record = self.record(index);
-        (record.is_open() && self.version(record.version).terms.term.is_none()).then_some(index)
+        (record.is_open() && self.product_version_at(record.version).terms.term.is_none()).then_some(index)
     }
 }

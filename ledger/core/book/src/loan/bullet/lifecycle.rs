@@ -1,7 +1,7 @@
 //! The lifecycle steps that are specific to bullet loans.
 
 use super::merge_spans;
-use super::{BulletInterest, is_bullet_since_v5, supports_daily_accrual};
+use super::{BulletInterestMethod, is_bullet_since_v5, supports_daily_accrual};
 use crate::loan::lifecycle::LoanLifecycle;
 use fen_terms::{Amortisation, Grace, InterestMethod, Span};
 
@@ -9,13 +9,13 @@ impl LoanLifecycle<'_> {
     /// Returns whether an instalment's interest is fixed at the outset and accrues evenly.
     pub(in crate::loan) fn is_interest_fixed(&self) -> bool {
         self.terms.interest == InterestMethod::Flat
-            || (self.terms.amortisation == Amortisation::Bullet && self.bullet == BulletInterest::Fixed)
+            || (self.terms.amortisation == Amortisation::Bullet && self.bullet == BulletInterestMethod::Fixed)
     }
 
     /// Switches a bullet loan to daily accrual. Has no effect on other loans.
     pub(in crate::loan) fn switch_bullet_to_daily(&mut self) {
         if supports_daily_accrual(self.contract) {
-            self.bullet = BulletInterest::Daily;
+            self.bullet = BulletInterestMethod::Daily;
         }
     }
 

@@ -1,10 +1,10 @@
 //! The due dates and amounts of a compact loan, for collections and portfolio reports.
 
-use super::{CompactLoan, CompactState, CompactTerms};
+use super::{CompactLoan, CompactLoanState, CompactTerms};
 use crate::loan::money::Money;
 use fen_terms::Day;
 
-impl CompactState {
+impl CompactLoanState {
     /// Returns the due date of the oldest unsettled instalment, without calculating any instalment.
     #[inline]
     pub(crate) fn first_unpaid_on(&self, terms: &CompactTerms) -> Option<Day> {
@@ -17,7 +17,7 @@ impl CompactState {
 
 impl CompactLoan<'_> {
     /// Returns the principal and interest scheduled from `first` up to, but excluding, `end`.
-    pub(crate) fn scheduled(&mut self, first: Day, end: Day) -> Money {
+    pub(crate) fn scheduled_amount_between(&mut self, first: Day, end: Day) -> Money {
         self.rows.calculate_through(0, end);
         let rows = self.rows.iter().filter(|row| (first..end).contains(&row.due));
         rows.map(|row| row.principal + row.interest).sum()
@@ -26,7 +26,7 @@ impl CompactLoan<'_> {
     /// Returns the date and unpaid amount of the first unsettled instalment due on or after `day`.
     pub(crate) fn next_due(&mut self, day: Day) -> Option<(Day, Money)> {
         self.rows.calculate_through(0, day);
-        let due_on = self.unsettled().map(|row| row.due).find(|due_on| *due_on >= day)?;
+        let due_on = self.unsettled_instalments().map(|row| row.due).find(|due_on| *due_on >= day)?;
         let earlier = self.due_through(due_on.plus_days(-1)?);
         Some((due_on, self.due_through(due_on) - earlier))
     }

@@ -19,7 +19,7 @@ const RATE_FACTOR_MAX: u128 = 1 << 60;
 
 /// The maximum principal, in minor units. Multiplied by the days of three centuries, it still fits in 64
 /// bits.
-pub(super) const PRINCIPAL_MAX: i128 = 1 << 46;
+pub(super) const COMPACT_PRINCIPAL_MAX: i128 = 1 << 46;
 
 /// The penalty interest rate per unit of overdue principal and day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -116,18 +116,21 @@ impl CompactTerms {
 
     /// Returns whether the plain schedule can calculate a loan's instalments.
     pub(crate) fn supports(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
-        let is_bounded = principal.is_positive() && principal.get() <= PRINCIPAL_MAX;
+        let is_bounded = principal.is_positive() && principal.get() <= COMPACT_PRINCIPAL_MAX;
         is_bounded && (self.plain.is_sure(disbursed_on) || self.rows(principal, disbursed_on).is_some())
     }
 
     /// Returns a loan's instalments, or `None` if the plain schedule cannot calculate them.
     pub(crate) fn rows(&self, principal: Money, disbursed_on: fen_terms::Day) -> Option<Vec<Instalment>> {
-        if !principal.is_positive() || principal.get() > PRINCIPAL_MAX {
+        if !principal.is_positive() || principal.get() > COMPACT_PRINCIPAL_MAX {
             return None;
         }
         let mut rows = vec![Instalment::EMPTY; self.plain.row_count()];
-        let written =
-            self.plain.rows(crate::loan::conversion::to_terms(principal), disbursed_on, &mut rows)?;
+        let written = self.plain.rows(
+            crate::loan::conversion::to_schedule_money(principal),
+            disbursed_on,
+            &mut rows,
+        )?;
         (written == rows.len() && u16::try_from(written).is_ok()).then_some(rows)
     }
 
@@ -144,11 +147,11 @@ impl CompactTerms {
     /// Returns the rate per tick of an instalment and the amount on which its interest accrues.
     pub(super) fn accrual_basis(&self, row: &Instalment) -> (TickRate, Money) {
         let (rate, sum) = self.plain.running(row);
-        (rate, crate::loan::conversion::from_terms(sum))
+        (rate, crate::loan::conversion::from_schedule_money(sum))
     }
 
     /// Returns the allocation order of the components for a row of the given age.
-    pub(super) fn components(&self, age: Age) -> [Component; 4] {
+    pub(super) fn allocation_order(&self, age: Age) -> [Component; 4] {
         match age {
             Age::PastDue => self.components[0],
             Age::Due => self.components[1],

@@ -4,12 +4,12 @@
 //! have produced the same result, the compact record represents the loan again. Every field of the folded
 //! state and its rows is destructured here, so that a new field cannot be overlooked.
 
-use super::eligibility::{CompactTerms, PRINCIPAL_MAX, PenaltyRate};
-use super::{CompactState, interest_of, principal_days, principal_of};
+use super::eligibility::{COMPACT_PRINCIPAL_MAX, CompactTerms, PenaltyRate};
+use super::{CompactLoanState, interest_of, principal_days, principal_of};
 use crate::loan::accrual;
 use crate::loan::concession::Concessions;
 use crate::loan::contract::Contract;
-use crate::loan::conversion::from_terms;
+use crate::loan::conversion::from_schedule_money;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::{Money, Parts};
 use crate::loan::row::{Row, RowKind};
@@ -18,7 +18,7 @@ use num_bigint::BigInt;
 use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
-impl CompactState {
+impl CompactLoanState {
     /// Returns the compact state of an expanded loan as of a day, or `None` if it cannot be represented.
     pub(crate) fn from_lifecycle(
         lifecycle: &LoanLifecycle<'_>,
@@ -82,8 +82,8 @@ impl CompactState {
             && *concessions == Concessions::default()
             && !lifecycle.depends_on_past_due_marks(&compact_terms.classes, as_of)
             && *terms == contract.terms;
-        let principal = from_terms(draw.amount);
-        if !is_standard || principal.get() > PRINCIPAL_MAX {
+        let principal = from_schedule_money(draw.amount);
+        if !is_standard || principal.get() > COMPACT_PRINCIPAL_MAX {
             return None;
         }
         let planned = compact_terms.rows(principal, draw.on)?;
@@ -102,7 +102,7 @@ fn compact_from_rows(
     (principal, disbursed_on): (Money, Day),
     rows: &[Row],
     as_of: Day,
-) -> Option<CompactState> {
+) -> Option<CompactLoanState> {
     let settled = rows.iter().take_while(|row| row.outstanding().total().is_zero()).count();
     let (settled_rows, rest) = rows.split_at_checked(settled)?;
     let paid: Parts = rows.iter().map(|row| row.paid).sum();
@@ -119,7 +119,7 @@ fn compact_from_rows(
     {
         return None;
     }
-    Some(CompactState {
+    Some(CompactLoanState {
         disbursed_on,
         principal,
         owed: principal - paid.principal,

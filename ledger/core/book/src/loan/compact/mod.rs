@@ -26,13 +26,13 @@ use super::accrual;
 use super::allocation::{Age, InAdvance};
 use super::control::{Position, Role};
 use super::money::{Component, Money, Parts};
-use super::unbilled::{AccruingBalance, Unbilled};
+use super::unbilled::{AccruingBalance, UnbilledAccrual};
 use fen_terms::{Day, Instalment};
-use rows::{CompactRow, Rows};
+use rows::{CompactInstalment, LazyInstalments};
 
 /// The repayment progress of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct CompactState {
+pub(crate) struct CompactLoanState {
     /// The disbursement date.
     pub(crate) disbursed_on: Day,
     /// The amount disbursed.
@@ -53,7 +53,7 @@ pub(crate) struct CompactState {
     pub(crate) as_of: Day,
 }
 
-impl CompactState {
+impl CompactLoanState {
     /// Creates the state of a newly disbursed loan.
     pub(crate) const fn new(principal: Money, disbursed_on: Day) -> Self {
         Self {
@@ -73,21 +73,21 @@ impl CompactState {
 /// A compact state together with its instalments, ready to be advanced.
 #[derive(Clone)]
 pub(crate) struct CompactLoan<'a> {
-    pub(crate) compact: CompactState,
+    pub(crate) compact: CompactLoanState,
     compact_terms: &'a CompactTerms,
     /// Calculated up to the instalment after the current one, and at least up to the first one due after
     /// `as_of`.
-    rows: Rows<'a>,
+    rows: LazyInstalments<'a>,
     /// The total principal and interest of the settled instalments.
     settled: (Money, Money),
 }
 
 fn principal_of(row: &Instalment) -> Money {
-    super::conversion::from_terms(row.principal)
+    super::conversion::from_schedule_money(row.principal)
 }
 
 fn interest_of(row: &Instalment) -> Money {
-    super::conversion::from_terms(row.interest)
+    super::conversion::from_schedule_money(row.interest)
 }
 
 /// Returns the principal multiplied by the number of days from `from` to `to`.
@@ -98,8 +98,8 @@ fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
 
 impl<'a> CompactLoan<'a> {
     /// Loads a compact state and calculates the instalments that it needs.
-    pub(crate) fn load(compact: CompactState, compact_terms: &'a CompactTerms) -> Self {
-        let mut rows = Rows::of(compact_terms, compact.principal, compact.disbursed_on);
+    pub(crate) fn load(compact: CompactLoanState, compact_terms: &'a CompactTerms) -> Self {
+        let mut rows = LazyInstalments::of(compact_terms, compact.principal, compact.disbursed_on);
         let settled = usize::from(compact.settled);
         rows.calculate_through(settled.saturating_add(1), compact.as_of);
         let mut sums = (Money::ZERO, Money::ZERO);
@@ -113,17 +113,17 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the current instalment, or `None` if all are settled.
-    fn current_instalment(&self) -> Option<&CompactRow> {
+    fn current_instalment(&self) -> Option<&CompactInstalment> {
         self.rows.get(usize::from(self.compact.settled))
     }
 
     /// Returns the calculated instalments from the current one on.
-    fn unsettled(&self) -> impl Iterator<Item = &CompactRow> {
+    fn unsettled_instalments(&self) -> impl Iterator<Item = &CompactInstalment> {
         self.rows.iter().skip(usize::from(self.compact.settled))
     }
 
     /// Returns the outstanding amounts of the current instalment.
-    fn outstanding(&self, row: &CompactRow) -> Parts {
+    fn outstanding(&self, row: &CompactInstalment) -> Parts {
         let compact = &self.compact;
         Parts {
             principal: row.principal + self.settled.0 - (compact.principal - compact.owed),
@@ -140,7 +140,7 @@ impl<'a> CompactLoan<'a> {
         let exact = days.checked_mul(penalty_rate.numerator);
         let money =
             exact.and_then(|exact| rounding.mode.divide(exact, penalty_rate.denominator, rounding.to));
-        super::conversion::from_terms(
+        super::conversion::from_schedule_money(
             money.expect("penalty interest on a bounded principal does not overflow"),
         )
     }
@@ -196,7 +196,7 @@ impl<'a> CompactLoan<'a> {
                 core::cmp::Ordering::Greater => Age::InAdvance,
             };
             let outstanding = self.outstanding(&row);
-            for component in self.compact_terms.components(age) {
+            for component in self.compact_terms.allocation_order(age) {
                 let part = outstanding[component].min(rest);
                 rest -= part;
                 match component {
@@ -215,7 +215,7 @@ impl<'a> CompactLoan<'a> {
     pub(crate) fn due_through(&mut self, day: Day) -> Money {
         self.rows.calculate_through(0, day);
         let mut sum = Money::ZERO;
-        for (index, row) in self.unsettled().take_while(|row| row.due <= day).enumerate() {
+        for (index, row) in self.unsettled_instalments().take_while(|row| row.due <= day).enumerate() {
             sum += if index == 0 {
                 self.outstanding(row).total()
             } else {
@@ -226,7 +226,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the penalty interest of an instalment after the current one.
-    fn penalty_interest_of_later_row(&self, row: &CompactRow) -> Money {
+    fn penalty_interest_of_later_row(&self, row: &CompactInstalment) -> Money {
         self.penalty_interest(principal_days(row.principal, row.due, self.compact.as_of))
     }
 
@@ -256,7 +256,7 @@ impl<'a> CompactLoan<'a> {
         let mut sum = self.compact.settled_penalty_interest
             + self.penalty_interest(self.compact.overdue_principal_days);
         if self.compact_terms.has_penalty_interest() {
-            for row in self.unsettled().skip(1).take_while(|row| row.due < self.compact.as_of) {
+            for row in self.unsettled_instalments().skip(1).take_while(|row| row.due < self.compact.as_of) {
                 sum += self.penalty_interest_of_later_row(row);
             }
         }
@@ -265,7 +265,7 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the loan's balances in its product's control accounts; see
     /// [`position`](super::position::position).
-    pub(crate) fn position(&self) -> Position {
+    pub(crate) fn control_account_position(&self) -> Position {
         let compact = &self.compact;
         let billed = self
             .rows
@@ -297,18 +297,18 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the interest that accrues but is not billed yet; see
     /// [`LoanLifecycle::unbilled`](super::lifecycle::LoanLifecycle::unbilled).
-    pub(crate) fn unbilled(&self) -> Unbilled {
+    pub(crate) fn unbilled(&self) -> UnbilledAccrual {
         let compact = &self.compact;
         if self.is_closed() || self.is_non_accrual() {
-            return Unbilled::default();
+            return UnbilledAccrual::default();
         }
         let billed = self.rows.iter().take_while(|row| row.due <= compact.as_of);
         let billed = billed.map(|row| row.interest).sum::<Money>();
         let Some(current) = self.rows.iter().find(|row| row.due > compact.as_of) else {
-            return Unbilled::default();
+            return UnbilledAccrual::default();
         };
         let (rate, sum) = self.compact_terms.accrual_basis(&current.instalment());
-        Unbilled::of(
+        UnbilledAccrual::of(
             AccruingBalance { rate, sum, from: current.from },
             (compact.interest_paid - billed).or_zero(),
         )
@@ -319,7 +319,7 @@ impl<'a> CompactLoan<'a> {
     pub(crate) fn next_change(&self) -> Option<Day> {
         let as_of = self.compact.as_of;
         let billed = self.rows.iter().map(|row| row.due).find(|due| *due > as_of);
-        let not_yet_late = self.unsettled().map(|row| row.due).find(|due| *due >= as_of);
+        let not_yet_late = self.unsettled_instalments().map(|row| row.due).find(|due| *due >= as_of);
         let missed = not_yet_late.and_then(|due| due.plus_days(1));
         let overdue = self.overdue_since(as_of);
         let changes_daily =

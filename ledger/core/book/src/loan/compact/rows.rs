@@ -5,7 +5,7 @@
 
 use super::super::money::Money;
 use super::eligibility::CompactTerms;
-use crate::loan::conversion::{from_terms, to_terms};
+use crate::loan::conversion::{from_schedule_money, to_schedule_money};
 use fen_terms::{Day, Instalment, plain::Walk};
 
 /// Number of rows stored inline. Longer loans spill the rest to the heap as they near their end.
@@ -13,7 +13,7 @@ const INLINE_ROWS: usize = 12;
 
 /// The fields of an instalment that the compact state uses.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct CompactRow {
+pub(super) struct CompactInstalment {
     /// The first day of its period.
     pub(super) from: Day,
     pub(super) due: Day,
@@ -23,7 +23,7 @@ pub(super) struct CompactRow {
     pub(super) outstanding: Money,
 }
 
-impl CompactRow {
+impl CompactInstalment {
     const EMPTY: Self = Self {
         from: Day::MIN,
         due: Day::MIN,
@@ -37,45 +37,45 @@ impl CompactRow {
         Instalment {
             from: self.from,
             due: self.due,
-            principal: to_terms(self.principal),
-            interest: to_terms(self.interest),
-            outstanding: to_terms(self.outstanding),
+            principal: to_schedule_money(self.principal),
+            interest: to_schedule_money(self.interest),
+            outstanding: to_schedule_money(self.outstanding),
             ..Instalment::EMPTY
         }
     }
 }
 
-impl From<Instalment> for CompactRow {
+impl From<Instalment> for CompactInstalment {
     fn from(row: Instalment) -> Self {
         Self {
             from: row.from,
             due: row.due,
-            principal: from_terms(row.principal),
-            interest: from_terms(row.interest),
-            outstanding: from_terms(row.outstanding),
+            principal: from_schedule_money(row.principal),
+            interest: from_schedule_money(row.interest),
+            outstanding: from_schedule_money(row.outstanding),
         }
     }
 }
 
 /// The lazily calculated instalments. See the module documentation.
 #[derive(Clone)]
-pub(super) struct Rows<'a> {
+pub(super) struct LazyInstalments<'a> {
     walk: Walk<'a>,
-    inline: [CompactRow; INLINE_ROWS],
-    spilled: Vec<CompactRow>,
+    inline: [CompactInstalment; INLINE_ROWS],
+    spilled: Vec<CompactInstalment>,
     /// Number of rows calculated so far.
     calculated: usize,
     /// Total number of rows.
     count: usize,
 }
 
-impl<'a> Rows<'a> {
+impl<'a> LazyInstalments<'a> {
     /// Creates the rows of a loan whose contract is known to be eligible, without calculating any yet.
     pub(super) fn of(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
-        let walk = compact_terms.plain.walk(to_terms(principal), disbursed_on);
+        let walk = compact_terms.plain.walk(to_schedule_money(principal), disbursed_on);
         Self {
             walk: walk.expect("the schedule was validated when the compact state was created"),
-            inline: [CompactRow::EMPTY; INLINE_ROWS],
+            inline: [CompactInstalment::EMPTY; INLINE_ROWS],
             spilled: Vec::new(),
             calculated: 0,
             count: compact_terms.plain.row_count(),
@@ -97,12 +97,12 @@ impl<'a> Rows<'a> {
         }
     }
 
-    fn last(&self) -> Option<&CompactRow> {
+    fn last(&self) -> Option<&CompactInstalment> {
         self.get(self.calculated.checked_sub(1)?)
     }
 
     /// Returns a calculated row, or `None` past the end of the schedule.
-    pub(super) fn get(&self, index: usize) -> Option<&CompactRow> {
+    pub(super) fn get(&self, index: usize) -> Option<&CompactInstalment> {
         if index >= self.calculated {
             assert!(self.calculated == self.count, "a row must be calculated before it is accessed");
             return None;
@@ -114,7 +114,7 @@ impl<'a> Rows<'a> {
     }
 
     /// Returns the calculated rows in order.
-    pub(super) fn iter(&self) -> impl Iterator<Item = &CompactRow> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = &CompactInstalment> {
         self.inline.iter().take(self.calculated).chain(&self.spilled)
     }
 }

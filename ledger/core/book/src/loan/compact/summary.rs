@@ -6,7 +6,7 @@
 //! ([`CompactLoan`](super::CompactLoan)). This is tested in `tests/compact.rs`, which sums portfolios from
 //! the folds of all loans.
 
-use super::{CompactState, CompactTerms};
+use super::{CompactLoanState, CompactTerms};
 use crate::loan::accrual;
 use crate::loan::money::Money;
 use crate::loan::position::Classification;
@@ -23,7 +23,7 @@ pub(crate) struct CompactSummary {
     pub(crate) is_closed: bool,
 }
 
-impl CompactState {
+impl CompactLoanState {
     /// Returns the loan's status on `today`, or on the state's as-of date if that is later.
     pub(crate) fn summary(&self, ordinary: &CompactTerms, today: Day) -> CompactSummary {
         let is_closed = usize::from(self.settled) >= ordinary.plain.row_count();

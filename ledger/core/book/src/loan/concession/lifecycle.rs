@@ -2,7 +2,7 @@
 
 use super::WaivedInterest;
 use crate::loan::contract::SettlementDay;
-use crate::loan::event::DebtKind;
+use crate::loan::event::WaivedDebtKind;
 use crate::loan::lifecycle::{Effect, LoanLifecycle};
 use crate::loan::money::{Component, Money, Parts};
 use crate::loan::row::{Level, Row, RowKind};
@@ -18,7 +18,7 @@ impl LoanLifecycle<'_> {
     /// instalments smaller.
     pub(in crate::loan) fn waive_debt(
         &mut self,
-        kind: DebtKind,
+        kind: WaivedDebtKind,
         amount: Money,
         effect: &mut Effect,
     ) -> Result<(), LoanStatus> {
@@ -40,12 +40,12 @@ impl LoanLifecycle<'_> {
             self.waive_on_row(index, Parts::of(component, part), 0);
             rest -= part;
         }
-        if kind == DebtKind::Principal {
+        if kind == WaivedDebtKind::Principal {
             self.movements.push((on, amount - rest));
         }
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
         if rest.is_positive() {
-            if kind == DebtKind::Interest || rest > self.outstanding().principal {
+            if kind == WaivedDebtKind::Interest || rest > self.outstanding().principal {
                 return Err(LoanStatus::ExceedsOwed);
             }
             // Advance payments may already cover the rest, and would then pay interest that is never earned.
@@ -92,7 +92,7 @@ impl LoanLifecycle<'_> {
         self.switch_bullet_to_daily();
         let first = self.first_due_after(on);
         self.solve_instalment_levels(first, self.rate_on(on))?;
-        self.reprice(first, self.actual_balance_cutoff());
+        self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())
     }
 

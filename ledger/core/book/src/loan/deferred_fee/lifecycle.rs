@@ -5,7 +5,7 @@ use crate::loan::control::{Position, Role};
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
 use crate::loan::product::Product;
-use crate::loan::rational::{exact, round_down};
+use crate::loan::rational::{money_to_rational, round_down};
 use crate::loan::row::RowKind;
 use fen_terms::Day;
 
@@ -25,7 +25,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the date and the principal of the loan's charge-off or write-off.
-    fn loss(&self) -> Option<(Day, Money)> {
+    fn loss_date_and_principal(&self) -> Option<(Day, Money)> {
         let charged_off = self.charged_off.map(|snapshot| (snapshot.on, snapshot.outstanding.principal));
         let written_off = |on| (on, self.rows.iter().map(|row| row.written_off.principal).sum::<Money>());
         charged_off.or_else(|| self.written_off_on.map(written_off))
@@ -36,7 +36,7 @@ impl LoanLifecycle<'_> {
         if !product.pricing.amortises_fee {
             return Money::ZERO;
         }
-        let loss = self.loss();
+        let loss = self.loss_date_and_principal();
         let (day, principal) = loss.unwrap_or_else(|| (as_of, self.outstanding().principal));
         if !principal.is_positive() || (self.sold.is_some() && loss.is_none()) {
             return Money::ZERO;
@@ -49,12 +49,18 @@ impl LoanLifecycle<'_> {
         }
         let fees: Money = self.fee_schedules.iter().map(|schedule| schedule.fee).sum();
         let drawn = self.drawn();
-        scheduled.max(round_down(&(exact(fees) * exact(principal.min(drawn)) / exact(drawn))))
+        scheduled.max(round_down(
+            &(money_to_rational(fees) * money_to_rational(principal.min(drawn)) / money_to_rational(drawn)),
+        ))
     }
 
     /// Returns the disbursement fees that are in suspense as of a day.
     pub(in crate::loan) fn unearned_fee(&self, product: &Product, as_of: Day) -> Money {
-        if self.loss().is_some() { Money::ZERO } else { self.fee_not_earned(product, as_of) }
+        if self.loss_date_and_principal().is_some() {
+            Money::ZERO
+        } else {
+            self.fee_not_earned(product, as_of)
+        }
     }
 
     /// Takes the unearned fees out of a position's income.
@@ -62,7 +68,9 @@ impl LoanLifecycle<'_> {
         let unearned = self.fee_not_earned(product, as_of);
         if unearned.is_positive() {
             position[Role::FeeIncome] += unearned;
-            position[if self.loss().is_some() { Role::WrittenOff } else { Role::Suspense }] -= unearned;
+            position
+                [if self.loss_date_and_principal().is_some() { Role::WrittenOff } else { Role::Suspense }] -=
+                unearned;
         }
     }
 

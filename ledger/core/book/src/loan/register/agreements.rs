@@ -10,11 +10,11 @@ use super::super::contract::Contract;
 use super::super::product::{Product, ProductId, SpecifiedTerms};
 use super::blobs::BlobStore;
 use crate::behaviour::Behaviour;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use std::collections::BTreeMap;
 
 /// The number of recent agreements that are scanned before the index is consulted.
-const RECENT_MAX: usize = 16;
+const RECENT_AGREEMENTS_SCANNED_MAX: usize = 16;
 
 /// One agreement.
 pub(crate) struct LoanAgreement {
@@ -32,7 +32,7 @@ pub(crate) struct LoanAgreement {
 
 /// The table of interned agreements. See the module documentation.
 #[derive(Default)]
-pub(crate) struct Agreements {
+pub(crate) struct InternedLoanAgreements {
     all: Vec<LoanAgreement>,
     numbers: BTreeMap<Vec<u8>, u32>,
     /// The most recently used agreements, unordered. Loans tend to arrive in runs of a few kinds.
@@ -42,8 +42,13 @@ pub(crate) struct Agreements {
 
 /// Encodes an agreement for a checkpoint. The first behaviour version is omitted, because release 0.1.0 had
 /// no others.
-fn key(product_id: ProductId, version: u32, loan_terms: &SpecifiedTerms, behaviour: Behaviour) -> Vec<u8> {
-    let mut writer = Writer::default();
+fn encode_agreement(
+    product_id: ProductId,
+    version: u32,
+    loan_terms: &SpecifiedTerms,
+    behaviour: Behaviour,
+) -> Vec<u8> {
+    let mut writer = FieldWriter::default();
     writer.u128(product_id);
     writer.u32(version);
     writer.terms(loan_terms);
@@ -53,7 +58,7 @@ fn key(product_id: ProductId, version: u32, loan_terms: &SpecifiedTerms, behavio
     writer.bytes
 }
 
-impl Agreements {
+impl InternedLoanAgreements {
     /// Returns the agreement with this number.
     pub(crate) fn get(&self, number: u32) -> &LoanAgreement {
         let index = usize::try_from(number).unwrap_or(usize::MAX);
@@ -80,7 +85,9 @@ impl Agreements {
                 && agreement.loan_terms == *loan_terms
         };
         let recent = self.recent.iter().copied().find(|number| is_match(self.get(*number)));
-        recent.or_else(|| self.numbers.get(&key(product_id, version, loan_terms, behaviour)).copied())
+        recent.or_else(|| {
+            self.numbers.get(&encode_agreement(product_id, version, loan_terms, behaviour)).copied()
+        })
     }
 
     /// Interns an agreement and returns its number. The planning step has already validated its terms.
@@ -95,12 +102,12 @@ impl Agreements {
             let contract = product
                 .contract_under(loan_terms, behaviour)
                 .expect("the terms were validated during planning");
-            let bytes = key(product.id, version, loan_terms, behaviour);
+            let bytes = encode_agreement(product.id, version, loan_terms, behaviour);
             self.blobs.write(&bytes);
             self.add(bytes, product, version, loan_terms, &contract)
         });
         if !self.recent.contains(&number) {
-            if self.recent.len() == RECENT_MAX {
+            if self.recent.len() == RECENT_AGREEMENTS_SCANNED_MAX {
                 self.recent.remove(0);
             }
             self.recent.push(number);
@@ -136,7 +143,7 @@ impl Agreements {
         let mut agreements = Self::default();
         for entry in blobs.entries() {
             let bytes = entry?;
-            let mut reader = Reader::new(&bytes);
+            let mut reader = FieldReader::new(&bytes);
             let (product_id, version) = (reader.u128()?, reader.u32()?);
             let loan_terms = reader.terms()?;
             let behaviour = if reader.is_at_end() { Behaviour::FIRST } else { Behaviour::new(reader.u16()?) };

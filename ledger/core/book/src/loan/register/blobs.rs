@@ -10,20 +10,20 @@ use std::ops::Range;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The size of a line in bytes.
-const LINE_BYTES: usize = 32;
+const BLOB_LINE_BYTES: usize = 32;
 
 /// The allocation unit of the store.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct Line([u8; LINE_BYTES]);
+pub(crate) struct BlobLine([u8; BLOB_LINE_BYTES]);
 
 /// The lines of a blob store.
-pub(crate) type Lines = TieredTable<Line, { per_page::<Line>() }>;
+pub(crate) type BlobLineTable = TieredTable<BlobLine, { per_page::<BlobLine>() }>;
 
 /// An append-only blob store. See the module documentation.
 #[derive(Default)]
 pub(crate) struct BlobStore {
-    pub(crate) lines: Lines,
+    pub(crate) lines: BlobLineTable,
 }
 
 /// Returns the size of the entry that starts with these bytes, including its length field.
@@ -39,10 +39,10 @@ impl BlobStore {
         let mut entry = Vec::with_capacity(bytes.len().saturating_add(4));
         entry.extend_from_slice(&len.to_le_bytes());
         entry.extend_from_slice(bytes);
-        for part in entry.chunks(LINE_BYTES) {
-            let mut line = [0; LINE_BYTES];
+        for part in entry.chunks(BLOB_LINE_BYTES) {
+            let mut line = [0; BLOB_LINE_BYTES];
             line[..part.len()].copy_from_slice(part);
-            self.lines.push(Line(line));
+            self.lines.push(BlobLine(line));
         }
         position
     }
@@ -50,7 +50,7 @@ impl BlobStore {
     /// Returns the lines of the entry at a position, or `None` if no valid entry can start there.
     pub(crate) fn lines_at(&self, position: u64) -> Option<Range<usize>> {
         let first = usize::try_from(position).ok().filter(|first| *first < self.lines.len())?;
-        let end = first.checked_add(stored_len(&self.lines.read(first).0)?.div_ceil(LINE_BYTES))?;
+        let end = first.checked_add(stored_len(&self.lines.read(first).0)?.div_ceil(BLOB_LINE_BYTES))?;
         (end <= self.lines.len()).then_some(first..end)
     }
 
@@ -59,7 +59,7 @@ impl BlobStore {
     pub(crate) fn read(&self, position: u64) -> Option<(Vec<u8>, u64)> {
         let lines = self.lines_at(position)?;
         let next_position = u64::try_from(lines.end).ok()?;
-        let mut bytes = Vec::with_capacity(lines.len().saturating_mul(LINE_BYTES));
+        let mut bytes = Vec::with_capacity(lines.len().saturating_mul(BLOB_LINE_BYTES));
         for line in lines {
             bytes.extend_from_slice(&self.lines.read(line).0);
         }

@@ -31,37 +31,37 @@ impl Borrower {
 }
 
 /// The per-borrower lists of open loans. See the module documentation.
-pub(crate) struct Borrowers {
+pub(crate) struct OpenLoansByBorrower {
     /// The first loan of each borrower's list.
     first: SlotIndex,
-    /// The next loan on the same list, under the [`link_key`] of each loan that has one.
+    /// The next loan on the same list, under the [`hash_of_loan_slot`] of each loan that has one.
     next: SlotIndex,
 }
 
-impl Default for Borrowers {
+impl Default for OpenLoansByBorrower {
     fn default() -> Self {
         Self { first: SlotIndex::with_capacity(0), next: SlotIndex::default() }
     }
 }
 
 /// Spreads slots over the range of hashes. The factor is odd, so no two slots have the same key.
-fn link_key(slot: LoanSlot) -> u32 {
+fn hash_of_loan_slot(slot: LoanSlot) -> u32 {
     slot.wrapping_mul(0x9e37_79b1)
 }
 
-impl Borrowers {
+impl OpenLoansByBorrower {
     fn next(&self, slot: LoanSlot) -> LoanSlot {
-        self.next.candidate(link_key(slot)).unwrap_or(END_OF_LIST)
+        self.next.candidate(hash_of_loan_slot(slot)).unwrap_or(END_OF_LIST)
     }
 
     /// Sets a loan's successor and returns the previous one.
     fn replace_next(&mut self, slot: LoanSlot, next: LoanSlot) -> LoanSlot {
         let previous = self.next(slot);
         if previous != END_OF_LIST {
-            self.next.remove(link_key(slot), previous);
+            self.next.remove(hash_of_loan_slot(slot), previous);
         }
         if next != END_OF_LIST {
-            self.next.insert(link_key(slot), next);
+            self.next.insert(hash_of_loan_slot(slot), next);
         }
         previous
     }
@@ -156,13 +156,13 @@ mod tests {
     #[test]
     fn lists_track_added_and_removed_loans() {
         let borrower_of = |slot: LoanSlot| Borrower { product_id: 7, customer: u128::from(slot % 3) };
-        let mut borrowers = Borrowers::default();
+        let mut borrowers = OpenLoansByBorrower::default();
         let firsts: Vec<bool> = (0..9).map(|slot| borrowers.add(slot, borrower_of)).collect();
         assert_eq!(firsts, [true, true, true, false, false, false, false, false, false]);
-        let (restored, mut additional) = Borrowers::restore(9, 0..9, borrower_of);
+        let (restored, mut additional) = OpenLoansByBorrower::restore(9, 0..9, borrower_of);
         additional.sort_unstable();
         assert_eq!(additional, [3, 4, 5, 6, 7, 8]);
-        let loans = |borrowers: &Borrowers, customer| {
+        let loans = |borrowers: &OpenLoansByBorrower, customer| {
             let mut loans: Vec<LoanSlot> =
                 borrowers.loans(Borrower { product_id: 7, customer }, borrower_of).collect();
             loans.sort_unstable();

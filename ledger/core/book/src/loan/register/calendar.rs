@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// The loans scheduled for one day.
 #[derive(Default)]
-struct DayBucket {
+struct DayWakeUpList {
     /// The loans that have not been taken yet.
     slots: Vec<LoanSlot>,
     /// Whether the slots are sorted in descending order.
@@ -21,7 +21,7 @@ struct DayBucket {
 /// The wake-up schedule of loans. See the module documentation.
 #[derive(Default)]
 pub(crate) struct WakeUpSchedule {
-    days: BTreeMap<Day, DayBucket>,
+    days: BTreeMap<Day, DayWakeUpList>,
 }
 
 impl WakeUpSchedule {
@@ -71,7 +71,7 @@ impl WakeUpSchedule {
     }
 }
 
-impl DayBucket {
+impl DayWakeUpList {
     fn ensure_sorted(&mut self) {
         if !self.is_sorted {
             self.slots.sort_unstable_by(|a, b| b.cmp(a));

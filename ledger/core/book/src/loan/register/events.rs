@@ -9,14 +9,14 @@ use super::super::order::{LoanAction, LoanOrder};
 use super::blobs::BlobStore;
 use super::record::{EventRecord, EventSlot, EventTable};
 use crate::bank_ids::{HighestIds, is_bank_id};
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::packed::PackedIndex;
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
 use std::borrow::Cow;
 
 /// The table of accepted loan commands. See the module documentation.
-pub(crate) struct Events {
+pub(crate) struct LoanEventStore {
     pub(crate) table: EventTable,
     pub(crate) blobs: BlobStore,
     index: SlotIndex,
@@ -24,7 +24,7 @@ pub(crate) struct Events {
     highest: HighestIds,
 }
 
-impl Default for Events {
+impl Default for LoanEventStore {
     fn default() -> Self {
         Self {
             table: EventTable::new(),
@@ -74,7 +74,7 @@ pub(super) fn encode_in_advance(in_advance: Option<InAdvance>) -> u8 {
 }
 
 /// Reconstructs a repayment that is stored entirely in its record.
-pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAction {
+pub(super) fn repayment_from_record(event: &EventRecord, loan_account: AccountId) -> LoanAction {
     let choice = usize::from(event.in_advance).checked_sub(1);
     LoanAction::Repay {
         account_id: if event.specifies_account() { loan_account } else { AccountId::ZERO },
@@ -83,7 +83,7 @@ pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAct
     }
 }
 
-impl Events {
+impl LoanEventStore {
     /// Restores the table from a checkpoint's records, their index, their highest id and the blob store.
     pub(super) fn restore(
         table: EventTable,
@@ -158,13 +158,13 @@ impl Events {
     /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
         let read = self.blobs.read(event.amount);
-        let order = read.and_then(|(bytes, _)| Reader::new(&bytes).order());
+        let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).order());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
-    pub(super) fn write(&mut self, order: &LoanOrder) -> u64 {
-        let mut writer = Writer::default();
+    pub(super) fn write_command_blob(&mut self, order: &LoanOrder) -> u64 {
+        let mut writer = FieldWriter::default();
         writer.order(order);
         self.blobs.write(&writer.bytes)
     }
@@ -178,7 +178,7 @@ impl Events {
     }
 
     /// Marks a command as reversed.
-    pub(crate) fn reverse(&mut self, slot: EventSlot) {
+    pub(crate) fn mark_reversed(&mut self, slot: EventSlot) {
         self.table.get_mut(to_usize(slot)).is_reversed = 1;
     }
 }

@@ -20,15 +20,17 @@ mod retirement;
 mod snapshot;
 mod unsettled;
 
-pub(crate) use agreements::{Agreements, LoanAgreement};
+pub(crate) use agreements::{InternedLoanAgreements, LoanAgreement};
 pub(crate) use blobs::BlobStore;
-pub(crate) use borrowers::{Borrower, Borrowers, customer};
+pub(crate) use borrowers::{Borrower, OpenLoansByBorrower, customer};
 pub(crate) use calendar::WakeUpSchedule;
-pub(crate) use events::Events;
-pub(crate) use record::{EventRecord, EventSlot, EventTable, FactsRecord, FactsTable, LoanRecord, LoanTable};
-pub(crate) use snapshot::{LoanCounts, LoanTables};
+pub(crate) use events::LoanEventStore;
+pub(crate) use record::{
+    EventRecord, EventSlot, EventTable, LoanRecord, LoanTable, OriginationRecord, OriginationTable,
+};
+pub(crate) use snapshot::{LoanTableRecordCounts, LoanTables};
 
-use super::compact::{CompactLoan, CompactState, CompactSummary};
+use super::compact::{CompactLoan, CompactLoanState, CompactSummary};
 use super::event::Event;
 use super::event_behaviours::EventBehaviours;
 use super::money::Money;
@@ -47,13 +49,13 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) type LoanSlot = u32;
 
 /// The storage of all loans in a book. See the module documentation.
-pub(crate) struct Register {
+pub(crate) struct LoanRegister {
     pub(crate) records: LoanTable,
-    pub(crate) facts: FactsTable,
-    pub(crate) events: Events,
-    pub(crate) agreements: Agreements,
+    pub(crate) facts: OriginationTable,
+    pub(crate) events: LoanEventStore,
+    pub(crate) agreements: InternedLoanAgreements,
     pub(crate) calendar: WakeUpSchedule,
-    pub(crate) borrowers: Borrowers,
+    pub(crate) borrowers: OpenLoansByBorrower,
     /// The loans without a compact state.
     pub(crate) expanded: BTreeMap<LoanSlot, Loan>,
     /// Unsettled loans by borrower. See [`unsettled`].
@@ -62,15 +64,15 @@ pub(crate) struct Register {
     packed_index: PackedIndex,
 }
 
-impl Default for Register {
+impl Default for LoanRegister {
     fn default() -> Self {
         Self {
             records: LoanTable::new(),
-            facts: FactsTable::new(),
-            events: Events::default(),
-            agreements: Agreements::default(),
+            facts: OriginationTable::new(),
+            events: LoanEventStore::default(),
+            agreements: InternedLoanAgreements::default(),
             calendar: WakeUpSchedule::default(),
-            borrowers: Borrowers::default(),
+            borrowers: OpenLoansByBorrower::default(),
             expanded: BTreeMap::new(),
             unsettled: BTreeSet::new(),
             index: SlotIndex::with_capacity(0),
@@ -96,12 +98,12 @@ pub(crate) fn to_usize(slot: LoanSlot) -> usize {
 }
 
 /// Returns the borrower of a loan.
-fn borrower_of(record: &LoanRecord, agreements: &Agreements, accounts: &Accounts) -> Borrower {
+fn borrower_of(record: &LoanRecord, agreements: &InternedLoanAgreements, accounts: &Accounts) -> Borrower {
     let product_id = agreements.get(record.agreement).product_id;
     Borrower { product_id, customer: customer(accounts.get(record.account).id) }
 }
 
-impl Register {
+impl LoanRegister {
     /// Returns the number of loans.
     pub(crate) fn len(&self) -> usize {
         self.records.len()
@@ -133,7 +135,7 @@ impl Register {
     }
 
     /// Returns the most likely slot for a loan id, for prefetching.
-    pub(crate) fn candidate(&self, hash: u32) -> Option<LoanSlot> {
+    pub(crate) fn likely_slot_for_hash(&self, hash: u32) -> Option<LoanSlot> {
         self.index.candidate(hash)
     }
 
@@ -154,7 +156,7 @@ impl Register {
     }
 
     /// Adds a record for a new loan.
-    pub(crate) fn add(&mut self, record: LoanRecord, facts: FactsRecord) -> LoanSlot {
+    pub(crate) fn add(&mut self, record: LoanRecord, facts: OriginationRecord) -> LoanSlot {
         let slot = u32::try_from(self.records.push(record)).expect("a shard holds fewer than 2^32 loans");
         self.facts.push(facts);
         self.index.insert(hash_of(record.id), slot);
@@ -173,7 +175,7 @@ impl Register {
         &self,
         slot: LoanSlot,
         today: Day,
-    ) -> Option<(CompactState, CompactSummary)> {
+    ) -> Option<(CompactLoanState, CompactSummary)> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
         let compact_summary =
@@ -194,7 +196,7 @@ impl Register {
     /// Returns the principal that a borrower owes on a product, if any.
     pub(crate) fn owed_by(&self, borrower: Borrower, accounts: &Accounts) -> Option<Money> {
         let loans = self.borrowers.loans(borrower, |slot| self.borrower(slot, accounts));
-        loans.map(|slot| self.record(slot).owed()).reduce(|sum, owed| sum + owed)
+        loans.map(|slot| self.record(slot).principal_towards_limits()).reduce(|sum, owed| sum + owed)
     }
 
     /// Returns whether a loan is the first on its borrower's list.
@@ -213,7 +215,10 @@ impl Register {
         }
         let Self { records, agreements, borrowers, .. } = self;
         let borrower_at = |slot| borrower_of(&records.get(to_usize(slot)), agreements, accounts);
-        match (before.owed().is_positive(), after.owed().is_positive()) {
+        match (
+            before.principal_towards_limits().is_positive(),
+            after.principal_towards_limits().is_positive(),
+        ) {
             (false, true) => i32::from(borrowers.add(slot, borrower_at)),
             (true, false) => i32::from(borrowers.remove(slot, borrower_at)).saturating_neg(),
             (true, true) | (false, false) => 0,
@@ -226,7 +231,7 @@ impl Register {
         let slot = event_record.loan;
         let record = self.record(slot);
         let account_id = accounts.get(record.account).id;
-        let action = match event_record.form() {
+        let action = match event_record.storage_form() {
             record::FORM_FIRST_DRAW => {
                 let agreement = self.agreements.get(record.agreement);
                 LoanAction::Disburse(Box::new(Opening {
@@ -237,7 +242,7 @@ impl Register {
                     facts: (*self.facts.get(to_usize(slot))).into(),
                 }))
             }
-            record::FORM_REPAYMENT => events::repayment(&event_record, account_id),
+            record::FORM_REPAYMENT => events::repayment_from_record(&event_record, account_id),
             _ => return self.events.read_from_blobs(&event_record),
         };
         let effective_on = BusinessDate::new(event_record.on);
@@ -294,7 +299,7 @@ impl Register {
     pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLine {
         let Some(first) = self.first_event(slot) else { return CreditLine::None };
         let event_record = self.events.record(first);
-        if event_record.form() != record::FORM_BLOB {
+        if event_record.storage_form() != record::FORM_BLOB {
             return CreditLine::None;
         }
         let is_reversed = event_record.is_reversed != 0;
@@ -337,7 +342,7 @@ impl Register {
             event_record.flags = u8::from(!specified_account.is_zero());
             event_record.in_advance = events::encode_in_advance(*in_advance);
         } else {
-            event_record.amount = self.events.write(order);
+            event_record.amount = self.events.write_command_blob(order);
         }
         if behaviour.applies_corrections_to_existing_loans() && behaviour > agreement.contract.behaviour {
             event_record.set_behaviour(behaviour);

@@ -1,8 +1,8 @@
 //! Packs the loans that have moved to another shard, with their facts, events and index entries.
 
-use super::{LoanSlot, Register, to_usize};
+use super::{LoanRegister, LoanSlot, to_usize};
 
-impl Register {
+impl LoanRegister {
     /// Returns whether a loan has moved to another shard. Scans use this, because it does not unpack a page.
     #[inline]
     pub(crate) fn has_moved_away(&self, slot: LoanSlot) -> bool {

@@ -1,7 +1,7 @@
 //! The fixed-size records of a loan, its origination facts and an accepted command. Checkpoints store them
 //! page by page.
 
-use super::super::compact::CompactState;
+use super::super::compact::CompactLoanState;
 use super::super::money::Money;
 use super::super::order::Facts;
 use crate::behaviour::Behaviour;
@@ -18,19 +18,19 @@ pub(crate) type EventSlot = u64;
 
 /// The number of bits in a link to an event: its slot plus one, or zero for none. Records hold the lower 32 bits
 /// in one field and the rest in bits that earlier releases left zero.
-const LINK_BITS: u32 = 38;
+const EVENT_LINK_BITS: u32 = 38;
 
 /// The number of bits that an event's storage form takes.
-const FORM_BITS: u32 = 2;
+const STORAGE_FORM_BITS: u32 = 2;
 
-fn split_link(event: Option<EventSlot>) -> (u32, u8) {
+fn pack_event_link(event: Option<EventSlot>) -> (u32, u8) {
     let link = event.map_or(0, |event| event.saturating_add(1));
-    assert!(link >> LINK_BITS == 0, "a shard has accepted fewer than 2^38 loan commands");
+    assert!(link >> EVENT_LINK_BITS == 0, "a shard has accepted fewer than 2^38 loan commands");
     let [low @ .., high, _, _, _] = link.to_le_bytes();
     (u32::from_le_bytes(low), high)
 }
 
-fn join_link(low: u32, high: u8) -> Option<EventSlot> {
+fn unpack_event_link(low: u32, high: u8) -> Option<EventSlot> {
     ((u64::from(high) << 32) | u64::from(low)).checked_sub(1)
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct LoanRecord {
     principal: u64,
     /// The outstanding principal that counts towards limits. In the compact state, everything that is owed.
     owed: u64,
-    /// This field and the next three apply in the compact state. See [`CompactState`].
+    /// This field and the next three apply in the compact state. See [`CompactLoanState`].
     interest_paid: u64,
     late_settled: u64,
     late_paid: u64,
@@ -95,8 +95,8 @@ impl LoanRecord {
     }
 
     /// Returns the compact state, if the loan has one.
-    pub(crate) fn compact(&self) -> Option<CompactState> {
-        (self.is_compact != 0).then(|| CompactState {
+    pub(crate) fn compact(&self) -> Option<CompactLoanState> {
+        (self.is_compact != 0).then(|| CompactLoanState {
             disbursed_on: day(self.disbursed_on),
             principal: to_money(self.principal),
             owed: to_money(self.owed),
@@ -110,7 +110,7 @@ impl LoanRecord {
     }
 
     /// Stores a compact state.
-    pub(crate) fn set_compact(&mut self, compact: &CompactState) {
+    pub(crate) fn set_compact(&mut self, compact: &CompactLoanState) {
         self.is_compact = 1;
         self.disbursed_on = compact.disbursed_on.number();
         self.principal = to_u64(compact.principal);
@@ -154,7 +154,7 @@ impl LoanRecord {
 
     /// Returns the outstanding principal that counts towards limits, which is zero once the loan has moved to
     /// another shard.
-    pub(crate) fn owed(&self) -> Money {
+    pub(crate) fn principal_towards_limits(&self) -> Money {
         if self.has_moved_away() { Money::ZERO } else { to_money(self.owed) }
     }
 
@@ -170,12 +170,12 @@ impl LoanRecord {
 
     /// Returns the slot of the loan's newest event.
     pub(crate) fn last_event(&self) -> Option<EventSlot> {
-        join_link(self.last_event, self.last_event_high)
+        unpack_event_link(self.last_event, self.last_event_high)
     }
 
     /// Sets the slot of the loan's newest event.
     pub(crate) fn set_last_event(&mut self, event: EventSlot) {
-        (self.last_event, self.last_event_high) = split_link(Some(event));
+        (self.last_event, self.last_event_high) = pack_event_link(Some(event));
     }
 
     /// Returns the date of the posted position.
@@ -197,7 +197,7 @@ impl LoanRecord {
 /// The stored form of a loan's [`Facts`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct FactsRecord {
+pub(crate) struct OriginationRecord {
     decision: u128,
     collateral: u128,
     model_version: u32,
@@ -207,9 +207,9 @@ pub(crate) struct FactsRecord {
 }
 
 /// The facts, indexed by loan slot.
-pub(crate) type FactsTable = TieredTable<FactsRecord, { per_page::<FactsRecord>() }>;
+pub(crate) type OriginationTable = TieredTable<OriginationRecord, { per_page::<OriginationRecord>() }>;
 
-impl From<Facts> for FactsRecord {
+impl From<Facts> for OriginationRecord {
     fn from(facts: Facts) -> Self {
         let Facts { decision, model_version, score, region, is_first_time_borrower, collateral } = facts;
         let is_first_time_borrower = u32::from(is_first_time_borrower);
@@ -217,9 +217,9 @@ impl From<Facts> for FactsRecord {
     }
 }
 
-impl From<FactsRecord> for Facts {
-    fn from(record: FactsRecord) -> Self {
-        let FactsRecord { decision, collateral, model_version, score, region, is_first_time_borrower } =
+impl From<OriginationRecord> for Facts {
+    fn from(record: OriginationRecord) -> Self {
+        let OriginationRecord { decision, collateral, model_version, score, region, is_first_time_borrower } =
             record;
         let is_first_time_borrower = is_first_time_borrower != 0;
         Self { decision, model_version, score, region, is_first_time_borrower, collateral }
@@ -266,18 +266,18 @@ const _: () = assert!(Behaviour::NEWEST.get() < 128, "an event stores its behavi
 impl EventRecord {
     /// Creates the record of a command that follows `previous` in its loan. Its form is [`FORM_BLOB`].
     pub(crate) fn after(previous: Option<EventSlot>) -> Self {
-        let (previous, high) = split_link(previous);
-        Self { previous, form: high << FORM_BITS, ..Self::default() }
+        let (previous, high) = pack_event_link(previous);
+        Self { previous, form: high << STORAGE_FORM_BITS, ..Self::default() }
     }
 
     /// Returns the slot of the loan's previous event.
     pub(crate) fn previous(&self) -> Option<EventSlot> {
-        join_link(self.previous, self.form >> FORM_BITS)
+        unpack_event_link(self.previous, self.form >> STORAGE_FORM_BITS)
     }
 
     /// Returns the storage form.
-    pub(crate) fn form(&self) -> u8 {
-        self.form & !(u8::MAX << FORM_BITS)
+    pub(crate) fn storage_form(&self) -> u8 {
+        self.form & !(u8::MAX << STORAGE_FORM_BITS)
     }
 
     /// Sets the storage form of a new record.
@@ -311,10 +311,10 @@ mod tests {
 
     #[test]
     fn links_address_more_than_four_billion_events() {
-        for slot in [0, 7, (1 << 32) - 2, (1 << 32) - 1, 1 << 32, (1 << LINK_BITS) - 2] {
+        for slot in [0, 7, (1 << 32) - 2, (1 << 32) - 1, 1 << 32, (1 << EVENT_LINK_BITS) - 2] {
             let mut event = EventRecord::after(Some(slot));
             event.set_form(FORM_REPAYMENT);
-            assert_eq!((event.previous(), event.form()), (Some(slot), FORM_REPAYMENT));
+            assert_eq!((event.previous(), event.storage_form()), (Some(slot), FORM_REPAYMENT));
             let mut loan = LoanRecord::new(1, AccountSlot::ZERO, 0);
             loan.set_last_event(slot);
             loan.set_moved_away(true);

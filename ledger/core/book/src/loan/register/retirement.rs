@@ -7,19 +7,19 @@
 #![allow(clippy::arithmetic_side_effects, reason = "slots and page numbers are bounded by a table's length")]
 
 use super::record::FORM_BLOB;
-use super::{EventRecord, LoanRecord, LoanSlot, Register, customer, to_usize};
+use super::{EventRecord, LoanRecord, LoanRegister, LoanSlot, customer, to_usize};
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
 use crate::loan::record::Loan;
-use crate::pages::{Tiered, per_page};
+use crate::pages::{AnyTieredTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp};
 use crate::slots::hash_of;
 use crate::tables::Table;
 use fen_terms::Day;
 
 /// The stored indexes of the loan table. An account's key is its slot.
-const BY_ID: usize = 0;
-const BY_ACCOUNT: usize = 1;
+const INDEX_BY_ID: usize = 0;
+const INDEX_BY_ACCOUNT: usize = 1;
 
 /// The number of event pages whose ids are stored in one step.
 const PAGES_PER_INDEX_STEP: usize = 16;
@@ -33,8 +33,8 @@ fn stored_slots(slots: Vec<u64>) -> impl Iterator<Item = LoanSlot> {
     slots.into_iter().filter_map(|slot| LoanSlot::try_from(slot).ok())
 }
 
-impl Register {
-    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 4] {
+impl LoanRegister {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 4] {
         [
             (Table::LoanRecords, &mut self.records),
             (Table::LoanFacts, &mut self.facts),
@@ -46,12 +46,12 @@ impl Register {
     /// Returns the slots that the stored index has for a loan id.
     #[inline]
     pub(super) fn stored_slots_of(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
-        stored_slots(self.records.ids[BY_ID].find(id))
+        stored_slots(self.records.ids[INDEX_BY_ID].find(id))
     }
 
     /// Returns the served loans of an account, in order of creation.
     pub(crate) fn slots_of_account(&self, account: AccountSlot) -> impl Iterator<Item = LoanSlot> {
-        let stored = stored_slots(self.records.ids[BY_ACCOUNT].find(u128::from(account.get())));
+        let stored = stored_slots(self.records.ids[INDEX_BY_ACCOUNT].find(u128::from(account.get())));
         let recent = (self.records.indexed..self.len()).map(to_slot);
         stored.chain(recent).filter(move |slot| {
             let record = self.records.read(to_usize(*slot));
@@ -83,8 +83,8 @@ impl Register {
             by_id.push((record.id, slot));
             by_account.push((u128::from(record.account.get()), slot));
         }
-        self.records.ids[BY_ID].insert(by_id);
-        self.records.ids[BY_ACCOUNT].insert(by_account);
+        self.records.ids[INDEX_BY_ID].insert(by_id);
+        self.records.ids[INDEX_BY_ACCOUNT].insert(by_account);
         self.records.indexed = self.records.indexed.max(opened);
         true
     }
@@ -92,7 +92,7 @@ impl Register {
     /// Evicts the facts of retired loans in the next resident page. Returns the page after it.
     pub(crate) fn retire_facts(&mut self, from: usize) -> Option<usize> {
         let page = self.facts.next_resident_page(from, self.records.indexed)?;
-        let slots = self.facts.select(page, &|slot, _| !self.records.is_resident(slot));
+        let slots = self.facts.select_cold_slots(page, &|slot, _| !self.records.is_resident(slot));
         self.facts.evict(&slots);
         Some(page + 1)
     }
@@ -101,10 +101,11 @@ impl Register {
     pub(crate) fn retire_events(&mut self, from: usize) -> Option<usize> {
         let table = &mut self.events.table;
         let page = table.next_resident_page(from, table.indexed)?;
-        let slots = table.select(page, &|_, event| !self.records.is_resident(to_usize(event.loan)));
+        let slots =
+            table.select_cold_slots(page, &|_, event| !self.records.is_resident(to_usize(event.loan)));
         let evicted = table.evict(&slots);
         let blobs = &mut self.events.blobs;
-        let in_blobs = evicted.iter().filter(|(_, event)| event.form() == FORM_BLOB);
+        let in_blobs = evicted.iter().filter(|(_, event)| event.storage_form() == FORM_BLOB);
         let lines: Vec<usize> =
             in_blobs.filter_map(|(_, event)| blobs.lines_at(event.amount)).flatten().collect();
         blobs.lines.evict(&lines);
@@ -120,7 +121,9 @@ impl Loans {
 
     /// Returns whether a loan has been inactive since `horizon` and nothing in memory is derived from it.
     fn can_retire(&self, slot: LoanSlot, record: &LoanRecord, horizon: Day) -> bool {
-        let is_inactive = record.wakes_on().is_none() && record.owed().is_zero() && record.as_of() <= horizon;
+        let is_inactive = record.wakes_on().is_none()
+            && record.principal_towards_limits().is_zero()
+            && record.as_of() <= horizon;
         let has_ended = |loan: &Loan| {
             let state = self.life(loan);
             state.sold.is_some() || state.charged_off.is_some() || !state.outstanding().total().is_positive()
@@ -143,7 +146,7 @@ impl Loans {
     ) -> Option<usize> {
         let records = &self.register.records;
         let page = records.next_resident_page(from, records.indexed)?;
-        let slots = records.select(page, &|slot, record| {
+        let slots = records.select_cold_slots(page, &|slot, record| {
             self.can_retire(to_slot(slot), record, horizon)
                 && self.changed_at(to_slot(slot)) <= recorded_through
         });

@@ -6,18 +6,18 @@ use super::super::control::{Position, Role};
 use super::super::loans::{Loans, ProductVersions};
 use super::super::money::Money;
 use super::super::product::Product;
-use super::super::unbilled::{AccrualLine, Accruals};
+use super::super::unbilled::{ProductUnbilledInterest, SameRateAccrualGroup};
 use super::events::{index_value, to_event_slot};
 use super::retirement::to_slot;
 use super::{
-    Agreements, BlobStore, Borrowers, EventTable, Events, FactsTable, LoanSlot, LoanTable, Register,
-    WakeUpSchedule, to_usize,
+    BlobStore, EventTable, InternedLoanAgreements, LoanEventStore, LoanRegister, LoanSlot, LoanTable,
+    OpenLoansByBorrower, OriginationTable, WakeUpSchedule, to_usize,
 };
 use crate::accounts::Accounts;
 use crate::bank_ids::HighestIds;
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::record::Loan;
-use crate::pages::Tiered;
+use crate::pages::AnyTieredTable;
 use crate::quantity::Timestamp;
 use crate::restored_index::RestoredIndex;
 use crate::retirement::first_hashed_page;
@@ -29,7 +29,7 @@ use std::thread;
 
 /// The number of records in each of the register's tables.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct LoanCounts {
+pub(crate) struct LoanTableRecordCounts {
     pub(crate) loans: u64,
     pub(crate) events: u64,
     pub(crate) order_lines: u64,
@@ -40,11 +40,11 @@ pub(crate) struct LoanCounts {
 /// as pages arrive, while the pages are in cache and the restore is waiting for the disk.
 #[derive(Default)]
 pub(crate) struct LoanTables {
-    counts: LoanCounts,
+    counts: LoanTableRecordCounts,
     records: LoanTable,
     ids: RestoredIndex,
     calendar: WakeUpSchedule,
-    pub(crate) facts: FactsTable,
+    pub(crate) facts: OriginationTable,
     events: EventTable,
     event_ids: RestoredIndex,
     highest_event: HighestIds,
@@ -56,12 +56,13 @@ pub(crate) struct LoanTables {
 
 impl LoanTables {
     /// Creates tables for the given record counts.
-    pub(crate) fn of(counts: LoanCounts) -> Self {
-        let (ids, event_ids) = (RestoredIndex::of(counts.loans), RestoredIndex::of(counts.events));
+    pub(crate) fn of(counts: LoanTableRecordCounts) -> Self {
+        let (ids, event_ids) =
+            (RestoredIndex::for_id_count(counts.loans), RestoredIndex::for_id_count(counts.events));
         Self { counts, ids, event_ids, ..Self::default() }
     }
 
-    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn Tiered); 4] {
+    pub(crate) fn tiered_tables(&mut self) -> [(Table, &mut dyn AnyTieredTable); 4] {
         [
             (Table::LoanRecords, &mut self.records),
             (Table::LoanFacts, &mut self.facts),
@@ -73,9 +74,11 @@ impl LoanTables {
     /// Sizes the id indexes for the loans and events that are not in the stored indexes alone.
     pub(crate) fn size_indexes(&mut self) {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
-        self.ids =
-            RestoredIndex::of(self.counts.loans.saturating_sub(count(self.records.unrestored_count())));
-        self.event_ids = RestoredIndex::of(self.counts.events.saturating_sub(count(self.events.indexed)));
+        self.ids = RestoredIndex::for_id_count(
+            self.counts.loans.saturating_sub(count(self.records.unrestored_count())),
+        );
+        self.event_ids =
+            RestoredIndex::for_id_count(self.counts.events.saturating_sub(count(self.events.indexed)));
     }
 
     pub(crate) fn restore_records(&mut self, bytes: &[u8]) {
@@ -148,10 +151,10 @@ macro_rules! each_table {
     }};
 }
 
-impl Register {
-    pub(crate) fn counts(&self) -> LoanCounts {
+impl LoanRegister {
+    pub(crate) fn counts(&self) -> LoanTableRecordCounts {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
-        LoanCounts {
+        LoanTableRecordCounts {
             loans: count(self.records.len()),
             events: count(self.events.table.len()),
             order_lines: count(self.events.blobs.lines.len()),
@@ -179,12 +182,12 @@ impl Register {
     }
 
     /// Passes the bytes of all tables to a callback, in an order that never changes.
-    fn feed(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
-        self.records.feed(hashed_from, sink);
-        self.facts.feed(hashed_from, sink);
-        self.events.table.feed(hashed_from, sink);
-        self.events.blobs.lines.feed(hashed_from, sink);
-        self.agreements.blobs.lines.feed(hashed_from, sink);
+    fn visit_table_bytes(&self, hashed_from: usize, sink: &mut dyn FnMut(&[u8])) {
+        self.records.visit_content_bytes(hashed_from, sink);
+        self.facts.visit_content_bytes(hashed_from, sink);
+        self.events.table.visit_content_bytes(hashed_from, sink);
+        self.events.blobs.lines.visit_content_bytes(hashed_from, sink);
+        self.agreements.blobs.lines.visit_content_bytes(hashed_from, sink);
     }
 
     /// Restores the tables of a checkpoint and rebuilds their indexes. Expanded loans are restored separately.
@@ -200,7 +203,7 @@ impl Register {
             let index = usize::try_from(number).ok()?.checked_sub(1)?;
             products.get(&product_id)?.versions.get(index)
         };
-        let agreements = Agreements::restore(terms, version)?;
+        let agreements = InternedLoanAgreements::restore(terms, version)?;
         let is_within = |slot: u32, len: usize| to_usize(slot) < len;
         let is_valid = records.resident().all(|(_, record)| {
             is_within(record.account.get(), accounts.len())
@@ -211,7 +214,7 @@ impl Register {
             index: ids.finish(),
             records,
             facts,
-            events: Events::restore(events, event_ids.finish(), highest_event, orders),
+            events: LoanEventStore::restore(events, event_ids.finish(), highest_event, orders),
             agreements,
             calendar,
             ..Self::default()
@@ -221,7 +224,7 @@ impl Register {
 
 /// The state derived from all loans of a register.
 struct DerivedState {
-    borrowers: Borrowers,
+    borrowers: OpenLoansByBorrower,
     /// The number of open loans of each product. Subtracting those in `additional` gives its borrower count.
     open: BTreeMap<u128, u32>,
     /// Open loans whose borrower has an earlier open loan of the same product.
@@ -230,22 +233,24 @@ struct DerivedState {
     expanded: Vec<LoanSlot>,
 }
 
-impl Register {
+impl LoanRegister {
     /// Derives the state from the records. Returns `None` if a record has a state that its contract does not
     /// allow.
     fn derive_state(&self, accounts: &Accounts) -> Option<DerivedState> {
         let records = || self.records.resident().map(|(slot, record)| (to_slot(slot), record));
         let list = || {
-            let open = records().filter(|(_, record)| record.owed().is_positive()).map(|(slot, _)| slot);
+            let open = records()
+                .filter(|(_, record)| record.principal_towards_limits().is_positive())
+                .map(|(slot, _)| slot);
             let resident = self.records.len().saturating_sub(self.records.evicted_count());
-            Borrowers::restore(resident, open, |slot| self.borrower(slot, accounts))
+            OpenLoansByBorrower::restore(resident, open, |slot| self.borrower(slot, accounts))
         };
         thread::scope(|scope| {
             let list_builder = scope.spawn(list);
             let (mut open, mut expanded) = (BTreeMap::new(), Vec::new());
             for (slot, record) in records() {
                 let agreement = self.agreements.get(record.agreement);
-                if record.owed().is_positive() {
+                if record.principal_towards_limits().is_positive() {
                     let count: &mut u32 = open.entry(agreement.product_id).or_default();
                     *count = count.checked_add(1)?;
                 }
@@ -261,16 +266,16 @@ impl Register {
     }
 }
 
-impl Writer {
+impl FieldWriter {
     fn count(&mut self, count: usize) {
         self.u32(u32::try_from(count).unwrap_or(u32::MAX));
     }
 
-    fn signed(&mut self, money: Money) {
+    fn signed_money(&mut self, money: Money) {
         self.u128(money.get().cast_unsigned());
     }
 
-    fn accruals(&mut self, accruals: &Accruals) {
+    fn accruals(&mut self, accruals: &ProductUnbilledInterest) {
         self.count(accruals.lines.len());
         for (rate, line) in &accruals.lines {
             self.u128(rate.numerator);
@@ -279,22 +284,23 @@ impl Writer {
             self.u128(line.sum.cast_unsigned());
             self.u128(line.ticks.cast_unsigned());
         }
-        self.signed(accruals.recognised_early);
-        self.signed(accruals.posted);
+        self.signed_money(accruals.recognised_early);
+        self.signed_money(accruals.posted);
     }
 }
 
-impl Reader<'_> {
+impl FieldReader<'_> {
     fn signed(&mut self) -> Option<Money> {
         self.u128().map(|value| Money::new(value.cast_signed()))
     }
 
-    fn accruals(&mut self) -> Option<Accruals> {
-        let mut accruals = Accruals::default();
+    fn accruals(&mut self) -> Option<ProductUnbilledInterest> {
+        let mut accruals = ProductUnbilledInterest::default();
         for _ in 0..self.u32()? {
             let (numerator, denominator) = (self.u128()?, self.u128()?);
             let clock = Clock::from_number(self.u8()?)?;
-            let line = AccrualLine { sum: self.u128()?.cast_signed(), ticks: self.u128()?.cast_signed() };
+            let line =
+                SameRateAccrualGroup { sum: self.u128()?.cast_signed(), ticks: self.u128()?.cast_signed() };
             if denominator == 0 {
                 return None;
             }
@@ -309,7 +315,7 @@ impl Reader<'_> {
 impl Loans {
     /// Serializes the products and dates. Empty for a book without products.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
-        let mut writer = Writer::default();
+        let mut writer = FieldWriter::default();
         if self.products.is_empty() && self.business_date.is_none() {
             return writer.bytes;
         }
@@ -326,9 +332,9 @@ impl Loans {
                 writer.product(version);
             }
             for role in Role::ALL {
-                writer.signed(product_entry.posted[*role]);
+                writer.signed_money(product_entry.posted[*role]);
             }
-            writer.signed(product_entry.exposure);
+            writer.signed_money(product_entry.exposure);
             writer.accruals(&product_entry.accruals);
         }
         writer.u32(u32::try_from(self.blocked_products.len()).unwrap_or(u32::MAX));
@@ -341,7 +347,7 @@ impl Loans {
             .filter(|(_, product_entry)| !product_entry.accruals.posted_for_moved_loans.is_zero());
         for (id, product_entry) in with_separate_accruals {
             writer.u128(*id);
-            writer.signed(product_entry.accruals.posted_for_moved_loans);
+            writer.signed_money(product_entry.accruals.posted_for_moved_loans);
         }
         for (id, product_entry) in &self.products {
             for role in Role::ALL.iter().filter(|role| !product_entry.settled[**role].is_zero()) {
@@ -349,14 +355,14 @@ impl Loans {
                 writer.u128(u128::MAX);
                 writer.u128(*id);
                 writer.u8(role.number());
-                writer.signed(product_entry.settled[*role]);
+                writer.signed_money(product_entry.settled[*role]);
             }
         }
         writer.bytes
     }
 
     fn read(bytes: &[u8], accounts: &Accounts) -> Option<Self> {
-        let mut reader = Reader::new(bytes);
+        let mut reader = FieldReader::new(bytes);
         if reader.is_at_end() {
             return Some(Self::default());
         }
@@ -409,7 +415,7 @@ impl Loans {
 
     fn assemble(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
         let mut loans = Self::read(bytes, accounts)?;
-        loans.register = Register::restore(tables, &loans.products, accounts)?;
+        loans.register = LoanRegister::restore(tables, &loans.products, accounts)?;
         let DerivedState { borrowers, open, additional, expanded } = loans.register.derive_state(accounts)?;
         loans.register.borrowers = borrowers;
         for (product_id, count) in open {
@@ -443,6 +449,6 @@ impl Loans {
     /// replica.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
-        self.register.feed(first_hashed_page(self.behaviour), sink);
+        self.register.visit_table_bytes(first_hashed_page(self.behaviour), sink);
     }
 }

@@ -4,7 +4,7 @@
 //! **Invariant.** The list contains exactly those of these loans that have no compact state. It is derived
 //! from the loans and is not stored in checkpoints.
 
-use super::{LoanSlot, Register, customer, to_usize};
+use super::{LoanRegister, LoanSlot, customer, to_usize};
 use crate::loan::control::Role;
 use crate::loan::record::Loan;
 
@@ -12,10 +12,10 @@ use crate::loan::record::Loan;
 const NON_PRINCIPAL_ROLES: [Role; 4] =
     [Role::InterestReceivable, Role::FeeReceivable, Role::PenaltyReceivable, Role::Overpaid];
 
-impl Register {
+impl LoanRegister {
     /// Stores a loan that has no compact state. Its record must already show the outstanding principal.
     pub(crate) fn insert_expanded(&mut self, slot: LoanSlot, loan: Loan) {
-        let owes_principal = !self.records.get(to_usize(slot)).owed().is_zero();
+        let owes_principal = !self.records.get(to_usize(slot)).principal_towards_limits().is_zero();
         let borrower = (customer(loan.account_id), slot);
         if !owes_principal && NON_PRINCIPAL_ROLES.iter().any(|role| !loan.posted[*role].is_zero()) {
             self.unsettled.insert(borrower);

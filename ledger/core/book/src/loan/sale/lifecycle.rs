@@ -4,17 +4,17 @@ use super::SalePrice;
 use crate::loan::control::{Position, Role};
 use crate::loan::lifecycle::{LoanLifecycle, Sold};
 use crate::loan::money::Money;
-use crate::loan::recognition::{earned, fees_deferred, recognised};
+use crate::loan::recognition::{fees_deferred, income_earned_until, recognised_interest};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
     /// Sells the loan, at its carrying amount unless a price is given.
     pub(in crate::loan) fn sell(&mut self, owner: u128, price: Option<Money>, on: Day) {
-        let (earned, accrued) = (earned(self, on), self.accrued_by(on));
+        let (earned, accrued) = (income_earned_until(self, on), self.accrued_by(on));
         self.sold = Some(Sold { owner, on, earned, accrued });
         self.sale_price = price.map(|price| {
             let outstanding = self.outstanding();
-            let interest: Money = self.rows.iter().map(|row| recognised(row, on).unpaid).sum();
+            let interest: Money = self.rows.iter().map(|row| recognised_interest(row, on).unpaid).sum();
             let fees = outstanding.fees - fees_deferred(self, on).0;
             let debt = outstanding.principal + interest + accrued + fees + outstanding.penalties;
             let carrying_amount = if self.charged_off.is_some() { Money::ZERO } else { debt };

@@ -2,10 +2,10 @@
 
 use super::Subsidy;
 use crate::loan::contract::SettlementDay;
-use crate::loan::conversion::from_terms;
+use crate::loan::conversion::from_schedule_money;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
-use crate::loan::rational::{exact, integer, ratio, round_down};
+use crate::loan::rational::{integer_to_rational, money_to_rational, ratio, round_down};
 use crate::loan::row::{Row, RowKind};
 use fen_terms::Day;
 use num_rational::BigRational;
@@ -16,7 +16,7 @@ impl LoanLifecycle<'_> {
     /// Interest that the borrower has already paid stays paid.
     pub(in crate::loan) fn subsidise(&mut self) {
         let Some(subsidy) = self.contract.subsidy else { return };
-        let latest = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
+        let latest = subsidy.subsidised_fraction(self.terms.rate, self.contract.terms.day_count.year_days());
         let planned = |row: &Row| match self.fixed_subsidies.get(&row.key) {
             Some(fixed) => *fixed,
             None if self.has_earlier_rate(row) => subsidised_part(
@@ -61,10 +61,11 @@ impl LoanLifecycle<'_> {
     fn day_weighted_subsidy_fraction(&self, subsidy: &Subsidy, from: Day, to: Day) -> BigRational {
         let year_days = self.contract.terms.day_count.year_days();
         let (mut subsidised, mut total) = (BigRational::zero(), BigRational::zero());
-        for (from, to) in self.intervals(from, to, None) {
+        for (from, to) in self.constant_balance_intervals(from, to, None) {
             let fixed_rate = self.rates_of_fixed_days.get(&from).copied();
             let rate = fixed_rate.unwrap_or_else(|| self.rate_on(from));
-            let drawn = self.draws.iter().filter(|draw| draw.on <= from).map(|draw| from_terms(draw.amount));
+            let drawn =
+                self.draws.iter().filter(|draw| draw.on <= from).map(|draw| from_schedule_money(draw.amount));
             // A fixed day bears interest on the principal that was waived or prepaid on it.
             let accrues =
                 |row: &Row| fixed_rate.is_some() && row.kind == RowKind::Prepayment && row.due_on == from;
@@ -73,9 +74,9 @@ impl LoanLifecycle<'_> {
             // At least one minor unit, so that the rates decide if nothing is scheduled.
             let principal = (drawn.sum::<Money>() - repaid.sum::<Money>()).max(Money::new(1));
             let weight = ratio(rate.percent.numerator(), rate.percent.denominator())
-                * integer(from.days_until(to))
-                * exact(principal);
-            subsidised += &weight * subsidy.fraction(rate, year_days);
+                * integer_to_rational(from.days_until(to))
+                * money_to_rational(principal);
+            subsidised += &weight * subsidy.subsidised_fraction(rate, year_days);
             total += weight;
         }
         if total.is_zero() { total } else { subsidised / total }
@@ -134,7 +135,7 @@ impl LoanLifecycle<'_> {
                 };
                 self.day_weighted_subsidy_fraction(&subsidy, self.first_day_of(row), until.max(row.from))
             }
-            None => subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days()),
+            None => subsidy.subsidised_fraction(self.terms.rate, self.contract.terms.day_count.year_days()),
         };
         let is_earlier =
             |(index, row): &(usize, &Row)| *index < rows_before || self.uses_subsidy_cap_first(row);
@@ -145,5 +146,5 @@ impl LoanLifecycle<'_> {
 }
 
 fn subsidised_part(interest: Money, fraction: &BigRational) -> Money {
-    round_down(&(exact(interest.or_zero()) * fraction))
+    round_down(&(money_to_rational(interest.or_zero()) * fraction))
 }

@@ -1,35 +1,35 @@
 //! The encoding of security messages for the log, and of links and commitments for checkpoints.
 
 use super::{
-    LinkReport, LinkRequest, LinkState, PartyCommitment, PartyRole, RemoteSecurity, SecurityLink,
-    SecurityMessage, SecurityPayload as Payload,
+    BorrowerLinkState, CrossShardLoanSecurity, PartyCommitment, PartyRole, SecurityLink, SecurityLinkReport,
+    SecurityLinkRequest, SecurityMessage, SecurityPayload as Payload,
 };
-use crate::codec::{Reader, Writer};
+use crate::codec::{FieldReader, FieldWriter};
 use crate::loan::money::Money;
 use crate::microfinance::action::GROUP_MEMBERS_MAX;
 use crate::microfinance::status::MicrofinanceStatus;
 use crate::quantity::LedgerCode;
 use std::collections::BTreeSet;
 
-fn write_amounts(writer: &mut Writer, amounts: &[Money]) {
+fn write_amounts(writer: &mut FieldWriter, amounts: &[Money]) {
     for amount in amounts {
         writer.amount(amount.to_amount());
     }
 }
 
 /// Reads an amount that is neither negative nor large enough to overflow a sum.
-fn read_amount(reader: &mut Reader<'_>) -> Option<Money> {
+fn read_amount(reader: &mut FieldReader<'_>) -> Option<Money> {
     reader.u128().filter(|amount| amount >> 100 == 0).map(Money::from_minor)
 }
 
-fn write_set<T>(writer: &mut Writer, set: &BTreeSet<T>, write: fn(&mut Writer, &T)) {
+fn write_set<T>(writer: &mut FieldWriter, set: &BTreeSet<T>, write: fn(&mut FieldWriter, &T)) {
     writer.u32(u32::try_from(set.len()).unwrap_or(u32::MAX));
     for element in set {
         write(writer, element);
     }
 }
 
-pub(in crate::microfinance) fn write_link(writer: &mut Writer, link: &SecurityLink) {
+pub(in crate::microfinance) fn write_link(writer: &mut FieldWriter, link: &SecurityLink) {
     for id in [link.loan_id, link.party.get(), link.borrower.get(), link.product_id] {
         writer.u128(id);
     }
@@ -43,7 +43,7 @@ pub(in crate::microfinance) fn write_link(writer: &mut Writer, link: &SecurityLi
     }
 }
 
-pub(in crate::microfinance) fn read_link(reader: &mut Reader<'_>) -> Option<SecurityLink> {
+pub(in crate::microfinance) fn read_link(reader: &mut FieldReader<'_>) -> Option<SecurityLink> {
     Some(SecurityLink {
         loan_id: reader.u128()?,
         party: reader.account()?,
@@ -58,13 +58,13 @@ pub(in crate::microfinance) fn read_link(reader: &mut Reader<'_>) -> Option<Secu
     })
 }
 
-fn write_request(writer: &mut Writer, request: &LinkRequest) {
+fn write_request(writer: &mut FieldWriter, request: &SecurityLinkRequest) {
     writer.u64(request.sequence);
     write_amounts(writer, &[request.amount, request.held, request.paid]);
 }
 
-fn read_request(reader: &mut Reader<'_>) -> Option<LinkRequest> {
-    Some(LinkRequest {
+fn read_request(reader: &mut FieldReader<'_>) -> Option<SecurityLinkRequest> {
+    Some(SecurityLinkRequest {
         sequence: reader.u64()?,
         amount: read_amount(reader)?,
         held: read_amount(reader)?,
@@ -72,8 +72,8 @@ fn read_request(reader: &mut Reader<'_>) -> Option<LinkRequest> {
     })
 }
 
-fn read_report(reader: &mut Reader<'_>) -> Option<LinkReport> {
-    Some(LinkReport {
+fn read_report(reader: &mut FieldReader<'_>) -> Option<SecurityLinkReport> {
+    Some(SecurityLinkReport {
         sequence: reader.u64()?,
         paid: read_amount(reader)?,
         available: read_amount(reader)?,
@@ -82,7 +82,7 @@ fn read_report(reader: &mut Reader<'_>) -> Option<LinkReport> {
 }
 
 impl SecurityMessage {
-    pub(in crate::microfinance) fn write(&self, writer: &mut Writer) {
+    pub(in crate::microfinance) fn write(&self, writer: &mut FieldWriter) {
         writer.u128(self.from.get());
         match &self.payload {
             Payload::Outbox(loan_id) => {
@@ -133,7 +133,7 @@ impl SecurityMessage {
         }
     }
 
-    pub(in crate::microfinance) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(in crate::microfinance) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let from = reader.account()?;
         let payload = match reader.u8()? {
             1 => Payload::Outbox(reader.u128()?),
@@ -148,7 +148,7 @@ impl SecurityMessage {
             6 => Payload::Rejected(MicrofinanceStatus::from_number(reader.u16()?)?),
             7 => Payload::Request(read_link(reader)?, read_request(reader)?),
             8 => Payload::Report(read_link(reader)?, read_report(reader)?),
-            9 => Payload::Group(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, Reader::account)?),
+            9 => Payload::Group(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?),
             10 => Payload::GroupStored(reader.u64()?),
             _ => return None,
         };
@@ -156,8 +156,8 @@ impl SecurityMessage {
     }
 }
 
-impl RemoteSecurity {
-    pub(in crate::microfinance) fn write(&self, writer: &mut Writer) {
+impl CrossShardLoanSecurity {
+    pub(in crate::microfinance) fn write(&self, writer: &mut FieldWriter) {
         write_set(writer, &self.confirmed, |writer, account| writer.u128(account.get()));
         writer.map(&self.links, |writer, (link, state)| {
             write_link(writer, link);
@@ -181,12 +181,15 @@ impl RemoteSecurity {
         });
     }
 
-    pub(in crate::microfinance) fn read(reader: &mut Reader<'_>) -> Option<Self> {
+    pub(in crate::microfinance) fn read(reader: &mut FieldReader<'_>) -> Option<Self> {
         let confirmed = (0..reader.u32()?).map(|_| reader.account()).collect::<Option<_>>()?;
         let links = reader.map(|reader| {
             let (link, request) = (read_link(reader)?, read_request(reader)?);
             let (applied, called) = (read_amount(reader)?, read_amount(reader)?);
-            Some((link, LinkState { request, applied, called, available: reader.optional(read_amount)? }))
+            Some((
+                link,
+                BorrowerLinkState { request, applied, called, available: reader.optional(read_amount)? },
+            ))
         })?;
         let unacknowledged = (0..reader.u32()?).map(|_| read_link(reader)).collect::<Option<_>>()?;
         let mut state = Self { confirmed, links, unacknowledged, ..Self::default() };

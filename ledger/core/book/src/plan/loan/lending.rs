@@ -1,9 +1,9 @@
 //! Planning of credit lines and draws: whether a loan is created or increased, on which terms, and the amount
 //! disbursed.
 
-use super::limits::{Draw, check_amount};
-use super::{CompactLoanTarget, LoanPlan, Planner, RegisterUpdate, Status};
-use crate::loan::compact::{CompactLoan, CompactState};
+use super::limits::{DrawLimitInputs, check_amount};
+use super::{CompactLoanTarget, LoanPlan, LoanPlanner, RegisterUpdate, Status};
+use crate::loan::compact::{CompactLoan, CompactLoanState};
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::event_behaviours::EventBehaviours;
@@ -12,11 +12,11 @@ use crate::loan::money::Money;
 use crate::loan::order::{LoanId, LoanOrder, Opening};
 use crate::loan::product::{LineKind, Product, SpecifiedTerms};
 use crate::loan::record::Loan;
-use crate::loan::unbilled::Unbilled;
+use crate::loan::unbilled::UnbilledAccrual;
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
-impl Planner<'_> {
+impl LoanPlanner<'_> {
     pub(super) fn plan_line(
         &self,
         operation: &LoanOrder,
@@ -34,7 +34,7 @@ impl Planner<'_> {
         loan.line = Some(line);
         self.check_terms(operation, &loan, product, line)?;
         let evaluation = Loans::evaluate_with_product(&loan, product, &[], today, self.loans.behaviour)?;
-        Ok(LoanPlan::expanded(loan, &evaluation, None, None, today))
+        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, None, None, today))
     }
 
     /// Checks that a line's terms would be valid if it were fully drawn on its opening date.
@@ -82,7 +82,7 @@ impl Planner<'_> {
             Some(LineKind::ClosedEnd) => drawn,
             Some(LineKind::Revolving) | None => evaluation.exposure,
         };
-        let draw = Draw {
+        let draw = DrawLimitInputs {
             on,
             amount: if loan.line.is_some() { amount } else { drawn },
             account_id: loan.account_id,
@@ -93,7 +93,7 @@ impl Planner<'_> {
         };
         self.check_limits(loan.product_id, &draw)?;
         let external = Some((account, -net_disbursement(&loan, amount)));
-        Ok(LoanPlan::expanded(loan, &evaluation, external, None, today))
+        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
     }
 
     pub(super) fn new_loan(
@@ -114,7 +114,7 @@ impl Planner<'_> {
             opened_on: Day::from_number(operation.effective_on.get()).ok_or(Status::DateOutOfRange)?,
             events: Vec::new(),
             posted: Position::default(),
-            unbilled: Unbilled::default(),
+            unbilled: UnbilledAccrual::default(),
             first_unpaid_on: None,
             subsidy_held: Money::ZERO,
             behaviour: self.loans.behaviour,
@@ -125,7 +125,7 @@ impl Planner<'_> {
     /// Returns the principal of a loan that counts towards limits.
     pub(super) fn exposure_of(&self, loan_id: LoanId) -> Money {
         let slot = self.loans.register.slot_of(loan_id);
-        slot.map_or(Money::ZERO, |slot| self.loans.register.record(slot).owed())
+        slot.map_or(Money::ZERO, |slot| self.loans.register.record(slot).principal_towards_limits())
     }
 
     /// Plans a new loan in compact state, on terms that are already stored as an agreement.
@@ -146,13 +146,20 @@ impl Planner<'_> {
         if !ordinary.supports(amount, on) {
             return Ok(None);
         }
-        let mut run = CompactLoan::load(CompactState::new(amount, on), ordinary);
+        let mut run = CompactLoan::load(CompactLoanState::new(amount, on), ordinary);
         run.advance_to(today);
         let (account_id, region) = (opening.account_id, opening.facts.region);
-        let draw =
-            Draw { on, amount, account_id, region, exposure_increase: amount, exceeds_line: false, count: 1 };
+        let draw = DrawLimitInputs {
+            on,
+            amount,
+            account_id,
+            region,
+            exposure_increase: amount,
+            exceeds_line: false,
+            count: 1,
+        };
         self.check_limits(product.id, &draw)?;
-        let unbilled = (Unbilled::default(), run.unbilled());
+        let unbilled = (UnbilledAccrual::default(), run.unbilled());
         let entry = RegisterUpdate::CompactState {
             target,
             compact: run.compact,
@@ -162,7 +169,7 @@ impl Planner<'_> {
         let external = Some((account, -amount));
         Ok(Some(LoanPlan {
             product_id: product.id,
-            change: run.position(),
+            change: run.control_account_position(),
             accrued: Money::ZERO,
             sale_gain: Money::ZERO,
             external,

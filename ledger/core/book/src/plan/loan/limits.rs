@@ -1,7 +1,7 @@
 //! Product limits that are checked at disbursement: amount, region, end date, number of borrowers and
 //! exposure per borrower. The limits on rate and term also apply to a rescheduling.
 
-use super::Planner;
+use super::LoanPlanner;
 use super::state::events_through;
 use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
@@ -17,7 +17,7 @@ use crate::quantity::AccountId;
 use fen_terms::{Day, Period, PeriodUnit, Rate, Timing};
 
 /// The properties of a draw that limits apply to.
-pub(super) struct Draw {
+pub(super) struct DrawLimitInputs {
     pub(super) on: Day,
     /// The total loan amount including this draw, or for a credit line the draw alone.
     pub(super) amount: Money,
@@ -30,7 +30,7 @@ pub(super) struct Draw {
     pub(super) count: usize,
 }
 
-impl Planner<'_> {
+impl LoanPlanner<'_> {
     /// Returns whether the bank itself is converting an existing debt into a loan. No limit applies to that.
     pub(super) fn converts_existing_debt(&self) -> bool {
         self.initiator == Originator::Bank && self.loans.behaviour.converts_claims_regardless_of_limits()
@@ -102,7 +102,7 @@ impl Planner<'_> {
     }
 
     /// Checks the limits that apply at disbursement.
-    pub(super) fn check_limits(&self, product_id: ProductId, draw: &Draw) -> Result<(), Status> {
+    pub(super) fn check_limits(&self, product_id: ProductId, draw: &DrawLimitInputs) -> Result<(), Status> {
         if self.converts_existing_debt() {
             return Ok(());
         }
@@ -160,7 +160,7 @@ impl Planner<'_> {
 /// Returns the last due date, before holidays, if an event defers a due date or starts a new schedule.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the other events specify no due date")]
 fn new_maturity(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
-    let state = || loan.fold(&events_through(loan, on), on).ok();
+    let state = || loan.replay_events(&events_through(loan, on), on).ok();
     let (first, later, period) = match *kind {
         EventKind::ShiftDueDate { from, to } if to > from => {
             let state = state()?;

@@ -11,7 +11,7 @@ use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_id};
 use crate::behaviour::Behaviour;
 use crate::loan::allocation::InAdvance;
-use crate::loan::compact::CompactState;
+use crate::loan::compact::CompactLoanState;
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
@@ -21,8 +21,8 @@ use crate::loan::product::{Product, ProductId};
 use crate::loan::record::Loan;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus as Status;
-use crate::loan::unbilled::Unbilled;
-use crate::operations::LoanPayment;
+use crate::loan::unbilled::UnbilledAccrual;
+use crate::operations::LoanPaymentDirection;
 use crate::purpose::register::Purposes;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use fen_terms::Day;
@@ -56,10 +56,10 @@ pub(crate) enum RegisterUpdate {
     /// A new or updated compact state.
     CompactState {
         target: CompactLoanTarget,
-        compact: CompactState,
+        compact: CompactLoanState,
         wakes_on: Option<Day>,
         /// The loan's unbilled interest before and after the operation.
-        unbilled: (Unbilled, Unbilled),
+        unbilled: (UnbilledAccrual, UnbilledAccrual),
     },
     /// A loan that was folded from its events.
     Expanded {
@@ -81,7 +81,7 @@ pub(crate) enum CompactLoanTarget {
 }
 
 impl LoanPlan {
-    fn expanded(
+    fn for_expanded_loan(
         loan: Loan,
         evaluation: &LoanEvaluation,
         external: Option<(AccountSlot, Money)>,
@@ -100,7 +100,7 @@ impl LoanPlan {
 }
 
 /// The read-only context for planning.
-pub(crate) struct Planner<'a> {
+pub(crate) struct LoanPlanner<'a> {
     pub(crate) loans: &'a Loans,
     pub(crate) accounts: &'a Accounts,
     /// Customer debt limits and closed periods.
@@ -114,7 +114,7 @@ pub(crate) struct Planner<'a> {
 /// A rejection status, with the original timestamp if the operation was already applied.
 pub(crate) type Rejection = (Status, Option<Timestamp>);
 
-impl Planner<'_> {
+impl LoanPlanner<'_> {
     pub(crate) fn plan(&self, operation: &LoanOrder) -> Result<LoanPlan, Rejection> {
         self.check_identity(operation)?;
         let mut plan = self.plan_new(operation).map_err(|status| (status, None))?;
@@ -128,7 +128,7 @@ impl Planner<'_> {
         };
         let [before, after] =
             [before, after].map(|unbilled| unbilled.started_by(plan.today, self.loans.behaviour));
-        plan.accrued = accruals.change(&before, &after, plan.today);
+        plan.accrued = accruals.total_change_if_replaced(&before, &after, plan.today);
         Ok(plan)
     }
 
@@ -261,7 +261,7 @@ impl Planner<'_> {
             return Err(Status::EventNotReversible);
         }
         let direction =
-            reversed.act.operation().spec().payment.map(|payment| payment == LoanPayment::PaidOut);
+            reversed.act.operation().spec().payment.map(|payment| payment == LoanPaymentDirection::PaidOut);
         if self.loans.register.events.record(event).is_reversed != 0 {
             return Err(Status::EventAlreadyReversed);
         }
@@ -296,7 +296,7 @@ impl Planner<'_> {
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
         let external = direction.map(|is_debit| (account, if is_debit { moved } else { -moved }));
-        Ok(LoanPlan::expanded(loan, &evaluation, external, Some(event_id), today))
+        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, Some(event_id), today))
     }
 
     fn plan_event(
@@ -308,7 +308,7 @@ impl Planner<'_> {
         let slot = self.loans.register.slot_of(operation.loan_id).ok_or(Status::LoanNotFound)?;
         let agreement = self.loans.register.agreement(slot);
         let product = self.loans.version(agreement.product_id, agreement.version);
-        let signed = |payment| if payment == LoanPayment::Collected { amount } else { -amount };
+        let signed = |payment| if payment == LoanPaymentDirection::Collected { amount } else { -amount };
         let moved = operation.act.account().zip(operation.act.operation().spec().payment.map(signed));
         let external = match moved {
             // The loan's own account needs no lookup.
@@ -345,7 +345,7 @@ impl Planner<'_> {
         let evaluation = self.loans.evaluate_within_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
-        Ok(LoanPlan::expanded(loan, &evaluation, external, None, today))
+        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, None, today))
     }
 
     /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed,
@@ -361,7 +361,7 @@ impl Planner<'_> {
         else {
             return Ok(None);
         };
-        let (before, earned_before) = (run.position(), run.unbilled());
+        let (before, earned_before) = (run.control_account_position(), run.unbilled());
         run.advance_to(on);
         let origination_behaviour = self.loans.register.agreement(slot).contract.behaviour;
         if run.is_closed() {
@@ -392,7 +392,7 @@ impl Planner<'_> {
             wakes_on,
             unbilled,
         };
-        Ok(Some((run.position().since(&before), entry)))
+        Ok(Some((run.control_account_position().since(&before), entry)))
     }
 }
 

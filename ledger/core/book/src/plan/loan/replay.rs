@@ -7,7 +7,7 @@
 //! An unbalanced plan is rejected in every behaviour version, because posting it would fail. Earlier versions
 //! accepted any balanced plan, and their logs still contain such events.
 
-use super::{LoanPlan, Planner, RegisterUpdate, Status};
+use super::{LoanPlan, LoanPlanner, RegisterUpdate, Status};
 use crate::loan::event::{Event, EventKind};
 use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
@@ -21,7 +21,7 @@ impl LoanPlan {
     }
 }
 
-impl Planner<'_> {
+impl LoanPlanner<'_> {
     /// Rejects a plan whose events are inconsistent or that does not balance.
     pub(super) fn check_replay(&self, operation: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();

@@ -1,6 +1,6 @@
 //! Rules that check an event against a loan's current state and outstanding amounts.
 
-use super::{Planner, Status};
+use super::{LoanPlanner, Status};
 use crate::behaviour::Behaviour;
 use crate::loan::event::Event;
 use crate::loan::lifecycle::LoanLifecycle;
@@ -10,7 +10,7 @@ use crate::loan::record::Loan;
 use crate::loan::row::Row;
 use fen_terms::Day;
 
-impl Planner<'_> {
+impl LoanPlanner<'_> {
     /// Checks that the loan can accept the event in its current state.
     pub(super) fn check_state(
         &self,
@@ -79,7 +79,12 @@ impl Planner<'_> {
         if !returns_funds || !self.loans.behaviour.checks_events_in_date_order() || !is_backdated() {
             return Ok(());
         }
-        check_amounts(&loan.fold(&events_through(loan, on), on)?, action, amount, self.loans.behaviour)
+        check_amounts(
+            &loan.replay_events(&events_through(loan, on), on)?,
+            action,
+            amount,
+            self.loans.behaviour,
+        )
     }
 
     pub(super) fn check_waiver(
@@ -104,7 +109,7 @@ impl Planner<'_> {
 /// Returns whether the loan was already fully repaid on a date. An event backdated to before then applies to
 /// an open loan.
 fn was_closed(loan: &Loan, on: Day) -> Result<bool, Status> {
-    Ok(loan.fold(&events_through(loan, on), on)?.is_closed())
+    Ok(loan.replay_events(&events_through(loan, on), on)?.is_closed())
 }
 
 /// Returns a loan's events that took effect on or before a date.

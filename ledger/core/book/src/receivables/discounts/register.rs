@@ -1,14 +1,16 @@
 //! The operations of the receivables register on discounts.
 
-use super::{DiscountLines, EarnedDiscounts, earned_by};
+use super::{DiscountsByAccrualPeriod, EarnedDiscounts, earned_by};
 use crate::quantity::{AccountId, TransferId};
 use crate::receivables::register::Receivables;
-use crate::receivables::tables::{Assignment, BOUGHT_BY_BANK, CANCELS_DISCOUNT, FAILED, Hand, IN_FLIGHT};
+use crate::receivables::tables::{
+    Assignment, BOUGHT_BY_BANK, FLAG_CANCELS_DISCOUNT, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, Hand,
+};
 use crate::reversal::attempts_before;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A part of a claim held by one account.
-pub(super) struct BoughtPart {
+pub(super) struct PurchasedClaimPart {
     /// The id of the assignment that brought it.
     id: u128,
     from: i32,
@@ -19,13 +21,21 @@ pub(super) struct BoughtPart {
 impl Receivables {
     /// Returns the discounts on the parts of a claim that an account bought and still holds, disposing of its
     /// oldest parts first. `without` excludes one assignment.
-    pub(crate) fn bought_by(&self, claim: u32, holder: AccountId, without: Option<u32>) -> DiscountLines {
-        let mut held: VecDeque<BoughtPart> = VecDeque::new();
+    pub(crate) fn bought_by(
+        &self,
+        claim: u32,
+        holder: AccountId,
+        without: Option<u32>,
+    ) -> DiscountsByAccrualPeriod {
+        let mut held: VecDeque<PurchasedClaimPart> = VecDeque::new();
         let mut next = self.claim(claim).first_assignment;
         while let Some(index) = next.checked_sub(1) {
             let assignment = *self.assignment(index);
             next = assignment.next;
-            if without == Some(index) || assignment.has(IN_FLIGHT) || assignment.has(FAILED) {
+            if without == Some(index)
+                || assignment.has(FLAG_PAYMENT_IN_FLIGHT)
+                || assignment.has(FLAG_PAYMENT_REJECTED)
+            {
                 continue;
             }
             if assignment.from == holder && assignment.kind() != Some(Hand::Confirmed) {
@@ -38,7 +48,7 @@ impl Receivables {
                 } else {
                     0
                 };
-                held.push_back(BoughtPart {
+                held.push_back(PurchasedClaimPart {
                     id: assignment.id,
                     from: assignment.on,
                     amount: assignment.amount,
@@ -47,7 +57,7 @@ impl Receivables {
             }
         }
         let due_on = self.claim(claim).due_on;
-        let mut lines = DiscountLines::new();
+        let mut lines = DiscountsByAccrualPeriod::new();
         for part in held.iter().filter(|part| part.discount > 0) {
             let line = lines.entry((part.from, due_on)).or_default();
             *line = line.saturating_add(i128::try_from(part.discount).unwrap_or(0));
@@ -72,7 +82,11 @@ impl Receivables {
             let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
             let buys = holder == to && assignment.has(BOUGHT_BY_BANK);
             let lines = |without| {
-                if has_lines || buys { self.bought_by(claim, holder, without) } else { DiscountLines::new() }
+                if has_lines || buys {
+                    self.bought_by(claim, holder, without)
+                } else {
+                    DiscountsByAccrualPeriod::new()
+                }
             };
             let (before, after) = (lines(Some(index)), lines(None));
             let released_discount: i128 = before.values().sum::<i128>().saturating_sub(after.values().sum());
@@ -119,7 +133,7 @@ impl Receivables {
         if self.discounts.is_empty() {
             return;
         }
-        let mut moved: BTreeMap<AccountId, DiscountLines> = BTreeMap::new();
+        let mut moved: BTreeMap<AccountId, DiscountsByAccrualPeriod> = BTreeMap::new();
         for index in 0..u32::try_from(self.claims.len()).unwrap_or(u32::MAX) {
             let claim = *self.claim(index);
             if claim.outstanding == 0 || !moves(claim.debtor) {
@@ -136,7 +150,7 @@ impl Receivables {
             let lines = moved.remove(holder).unwrap_or_default();
             let moved_income = earned_by(&lines, day);
             if is_parent {
-                earned.replace_lines(&lines, &DiscountLines::new());
+                earned.replace_lines(&lines, &DiscountsByAccrualPeriod::new());
                 earned.posted = earned.posted.saturating_sub(moved_income);
             } else {
                 *earned = EarnedDiscounts { lines, posted: moved_income, due: 0 };
@@ -147,9 +161,9 @@ impl Receivables {
 }
 
 /// If an assignment reverses a sale, makes the part of that sale the first to leave.
-fn move_reversed_to_front(held: &mut VecDeque<BoughtPart>, assignment: &Assignment) {
-    let is_reversed = |part: &BoughtPart| {
-        assignment.has(CANCELS_DISCOUNT)
+fn move_reversed_to_front(held: &mut VecDeque<PurchasedClaimPart>, assignment: &Assignment) {
+    let is_reversed = |part: &PurchasedClaimPart| {
+        assignment.has(FLAG_CANCELS_DISCOUNT)
             && attempts_before(TransferId::new(assignment.id), TransferId::new(part.id)).is_some()
     };
     if let Some(part) = held.iter().rposition(is_reversed).and_then(|position| held.remove(position)) {
@@ -158,7 +172,7 @@ fn move_reversed_to_front(held: &mut VecDeque<BoughtPart>, assignment: &Assignme
 }
 
 /// Removes an amount from the parts, oldest first, reducing each part's discount pro rata.
-fn remove_fifo(held: &mut VecDeque<BoughtPart>, mut amount: u128) {
+fn remove_fifo(held: &mut VecDeque<PurchasedClaimPart>, mut amount: u128) {
     while amount > 0
         && let Some(oldest) = held.front_mut()
     {

@@ -2,7 +2,7 @@
 
 use crate::book::Book;
 use crate::loan::money::Money;
-use crate::microfinance::remote::{LinkReport, LinkRequest, PartyRole, SecurityLink};
+use crate::microfinance::remote::{PartyRole, SecurityLink, SecurityLinkReport, SecurityLinkRequest};
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 
@@ -44,9 +44,9 @@ impl Book {
         }
         let state = remote.links.entry(link).or_default();
         let (sequence, paid) = (state.request.sequence, state.applied + state.called);
-        let request = LinkRequest { sequence, amount, held, paid };
+        let request = SecurityLinkRequest { sequence, amount, held, paid };
         if is_forced || state.called.is_positive() || request != state.request {
-            state.request = LinkRequest { sequence: sequence.saturating_add(1), ..request };
+            state.request = SecurityLinkRequest { sequence: sequence.saturating_add(1), ..request };
             remote.unacknowledged.insert(link);
         }
     }
@@ -54,7 +54,7 @@ impl Book {
     pub(super) fn receive_report(
         &mut self,
         link: SecurityLink,
-        report: LinkReport,
+        report: SecurityLinkReport,
         context: (Timestamp, &Prefetch),
     ) {
         let remote = &mut self.microfinance.remote;
@@ -71,7 +71,7 @@ impl Book {
             let received = (report.paid - state.applied).or_zero().min(requested);
             state.called -= requested;
             // The borrower may have paid since the call. The next request then refunds the surplus.
-            let loan = received.is_positive().then(|| self.exposure(link.loan_id)).flatten();
+            let loan = received.is_positive().then(|| self.secured_loan_summary(link.loan_id)).flatten();
             let loan = loan.filter(|loan| loan.link(link.party, link.role) == link);
             let amount = loan.map_or(Money::ZERO, |loan| received.min(loan.overdue));
             if let Some(loan) = loan.filter(|_| amount.is_positive()) {

@@ -1,16 +1,16 @@
 //! The checks that precede an operation with parties on other shards. They change nothing.
 
-use super::envelope;
+use super::message_delivery_operation;
 use crate::agreement::command::AgreementOrder;
 use crate::book::Book;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
-use crate::microfinance::remote::{LinkRequest, PartyRole, SecurityLink, SecurityPayload as Payload};
+use crate::microfinance::remote::{PartyRole, SecurityLink, SecurityLinkRequest, SecurityPayload as Payload};
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus as Status};
 use crate::quantity::{AccountId, Amount};
 
 /// The inquiries for an operation, each with the party that it concerns.
-type Inquiries = Option<Vec<(AccountId, Payload)>>;
+type SecurityInquiries = Option<Vec<(AccountId, Payload)>>;
 
 impl Book {
     /// Returns the inquiries for the parties that are not in this book. There are none if this book alone
@@ -49,7 +49,7 @@ impl Book {
             | Action::Message(_) => None,
         };
         let remote = inquiries?.into_iter().filter(|(party, _)| !self.is_local(*party));
-        Some(remote.map(|(party, payload)| envelope(account, party, payload)).collect())
+        Some(remote.map(|(party, payload)| message_delivery_operation(account, party, payload)).collect())
     }
 
     fn new_security_inquiry(
@@ -57,7 +57,7 @@ impl Book {
         ids: (AccountId, LoanId),
         (party, role): (AccountId, PartyRole),
         amount: Amount,
-    ) -> Inquiries {
+    ) -> SecurityInquiries {
         let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let amount = Money::from_amount(amount).filter(|amount| amount.is_positive())?;
         let link = loan.link(party, role);
@@ -65,21 +65,27 @@ impl Book {
     }
 
     /// Request number 0 is never applied, so its report only states the funds that a call can collect.
-    fn funds_inquiries(&self, ids: (AccountId, LoanId), parties: &[AccountId], role: PartyRole) -> Inquiries {
+    fn funds_inquiries(
+        &self,
+        ids: (AccountId, LoanId),
+        parties: &[AccountId],
+        role: PartyRole,
+    ) -> SecurityInquiries {
         let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.overdue.is_positive())?;
-        let inquiry =
-            |party: &AccountId| (*party, Payload::Request(loan.link(*party, role), LinkRequest::default()));
+        let inquiry = |party: &AccountId| {
+            (*party, Payload::Request(loan.link(*party, role), SecurityLinkRequest::default()))
+        };
         Some(parties.iter().map(inquiry).collect())
     }
 
-    fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> Inquiries {
+    fn arrears_inquiries(&self, ids: (AccountId, LoanId)) -> SecurityInquiries {
         let loan = self.loan_to_secure(ids).ok().filter(|loan| loan.debt.is_positive())?;
         let leader = self.microfinance.leader_of(loan.account_id)?;
         let group = self.microfinance.groups.get(&leader).filter(|group| !group.loans.contains(&loan.id))?;
         Some(group.members.iter().map(|member| (*member, Payload::ArrearsInquiry(leader))).collect())
     }
 
-    fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> Inquiries {
+    fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> SecurityInquiries {
         let ledger = self.accounts.get(self.eligible_account(leader).ok()?).ledger;
         let previous = self.microfinance.members_of(leader).get(1..).unwrap_or_default();
         let leavers: Vec<&AccountId> = previous.iter().filter(|member| !others.contains(member)).collect();

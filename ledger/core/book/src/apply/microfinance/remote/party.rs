@@ -5,20 +5,25 @@ use crate::book::Book;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::{MONEY_MAX, Money};
 use crate::microfinance::CROSS_SHARD_GUARANTEE_PAYMENT_CODE;
-use crate::microfinance::remote::{LinkReport, LinkRequest, PartyCommitment, PartyRole, SecurityLink};
+use crate::microfinance::remote::{
+    PartyCommitment, PartyRole, SecurityLink, SecurityLinkReport, SecurityLinkRequest,
+};
 use crate::quantity::{AccountSlot, Timestamp};
 
 impl Book {
     /// Returns the last request that was applied for a link. Before the first, that is the state at the split
     /// that moved the loan away, if there was one.
-    fn applied_request(&self, link: &SecurityLink) -> LinkRequest {
+    fn applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
         if let Some(commitment) = self.microfinance.remote.commitments.get(&link.commitment_key()) {
             return commitment.applied;
         }
         let security = self.microfinance.secured.get(&link.loan_id);
         let guarantee = security.and_then(|security| security.guarantees.get(&link.party));
         let guarantee = guarantee.filter(|_| link.role == PartyRole::Guarantor);
-        LinkRequest { held: guarantee.map_or(Money::ZERO, |one| one.held), ..LinkRequest::default() }
+        SecurityLinkRequest {
+            held: guarantee.map_or(Money::ZERO, |one| one.held),
+            ..SecurityLinkRequest::default()
+        }
     }
 
     /// Removes a party from the copy of a loan's security that a split left behind.
@@ -62,20 +67,25 @@ impl Book {
         }
     }
 
-    pub(super) fn link_report(&self, link: &SecurityLink) -> LinkReport {
-        let LinkRequest { sequence, held, paid, .. } = self.applied_request(link);
+    pub(super) fn link_report(&self, link: &SecurityLink) -> SecurityLinkReport {
+        let SecurityLinkRequest { sequence, held, paid, .. } = self.applied_request(link);
         let is_revalued = self.microfinance.remote.revalued.contains(&link.commitment_key());
-        LinkReport { sequence, paid, available: self.available_from(link, held), is_revalued }
+        SecurityLinkReport { sequence, paid, available: self.available_from(link, held), is_revalued }
     }
 
     /// Applies a request once. It collects as much as the party has, and is never rejected.
-    pub(super) fn fulfil_request(&mut self, link: SecurityLink, request: LinkRequest, after: Timestamp) {
+    pub(super) fn fulfil_request(
+        &mut self,
+        link: SecurityLink,
+        request: SecurityLinkRequest,
+        after: Timestamp,
+    ) {
         let before = self.applied_request(&link);
         if request.sequence <= before.sequence {
             return;
         }
         self.remove_moved_security(&link);
-        let mut applied = LinkRequest { paid: before.paid, ..request };
+        let mut applied = SecurityLinkRequest { paid: before.paid, ..request };
         match link.role {
             PartyRole::Guarantor => {
                 self.change_hold(link.party, link.loan_id, request.held - before.held);
