@@ -201,10 +201,10 @@ impl PeerRequest {
             Self::Membership(MembershipRequest::AddLearner(node)) => put_tagged_message(&mut bytes, 6, node),
             Self::Membership(MembershipRequest::SetVoters(nodes)) => put_tagged_message(&mut bytes, 7, nodes),
             Self::Membership(MembershipRequest::TransferLeadership(to)) => {
-                put_tagged_message(&mut bytes, 8, to)
+                put_tagged_message(&mut bytes, 8, to);
             }
             Self::Membership(MembershipRequest::RemoveLearners(nodes)) => {
-                put_tagged_message(&mut bytes, 9, nodes)
+                put_tagged_message(&mut bytes, 9, nodes);
             }
             Self::CrossShard(batch) => {
                 bytes.reserve(1 + batch.len());
@@ -419,10 +419,7 @@ mod tests {
             PeerRequest::Change(Bytes::from_static(b"{}")),
             PeerRequest::Batch(Bytes::from_static(b"abc")),
             PeerRequest::Batches(wire::BatchQuery { limit: 9, ..wire::BatchQuery::default() }),
-            PeerRequest::StandingInstructions(wire::StandingQuery {
-                limit: 9,
-                ..wire::StandingQuery::default()
-            }),
+            PeerRequest::StandingInstructions(wire::StandingQuery { limit: 9, ..Default::default() }),
             PeerRequest::Plan,
             PeerRequest::RebalancePlan,
             PeerRequest::Release,

@@ -188,33 +188,21 @@ impl Node {
             ClientListener::InProcess => None,
         };
         let settings = watch::Sender::new(builder.config.clone());
-        let (router, certificate_task) = (
-            builder.router.clone(),
-            certificate_renewal::watch_certificate_files(
-                settings.subscribe(),
-                credentials,
-                builder.router.clone(),
-            ),
-        );
-        let disk_full_task = disk_space::yield_leadership_when_disk_full(router.clone(), disk_space.clone());
-        let failed_commands_task = failed_commands::report_failed_commands(context.clone());
+        let router = builder.router.clone();
+        let certificates =
+            certificate_renewal::watch_certificate_files(settings.subscribe(), credentials, router.clone());
+        let disk_full = disk_space::yield_leadership_when_disk_full(router.clone(), disk_space.clone());
+        let failures = failed_commands::report_failed_commands(context.clone());
         // Without a client listener, no history is sampled.
         let sampled_context = client_listener.as_ref().map(|_| context.clone());
         let (stale_tx, stale) = watch::channel(None);
         let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
-        let stale_disk_task =
+        let stale_disks =
             stale_disk::watch_for_stale_disks(records, executor, (links, router.clone()), stale_tx);
         let config = builder.config.clone();
         let background_tasks = tokio::spawn(async move {
             let periodic_tasks = run_periodic_tasks(router, config, archiver, sampled_context);
-            tokio::join!(
-                periodic_tasks,
-                certificate_task,
-                disk_full_task,
-                stale_disk_task,
-                failed_commands_task,
-                sites
-            );
+            tokio::join!(periodic_tasks, certificates, disk_full, stale_disks, failures, sites);
         });
         let release = builder.environment.release;
         let shard_supervisor = tokio::spawn(builder.supervise_shards(changes.clone()));

@@ -8,7 +8,7 @@ use crate::lending::{Cell, RowVisitor};
 use crate::text::{row, write};
 use crate::{ExportError, Selection, WrittenRecords};
 use fen_connection::{Connection, report_query};
-use fen_json::agreement_reply::{CustomerLimitsResponse, DepositResponse};
+use fen_json::agreement_reply::{CustomerResponse, DepositResponse};
 use fen_json::responses::MinorUnits;
 use fen_ledger::search::FOUND_MAX;
 use fen_ledger::{Account, AccountId, AccountSearch, Period};
@@ -139,7 +139,7 @@ impl Selection {
     pub fn for_each_customer(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
         let (connection, business_date) = self.connect_with_date()?;
         let mut sums: BTreeMap<(u128, u32, u16), CustomerTotals> = BTreeMap::new();
-        let mut records: BTreeMap<u128, CustomerLimitsResponse> = BTreeMap::new();
+        let mut records: BTreeMap<u128, CustomerResponse> = BTreeMap::new();
         let mut written = self.for_each_page(connection.as_ref(), &mut |accounts| {
             let agreements = connection
                 .run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?;
@@ -158,10 +158,9 @@ impl Selection {
         })?;
         for ((customer, ledger, code), sum) in &sums {
             let record = records.get(customer);
-            let text = |field: fn(&CustomerLimitsResponse) -> String| {
-                Cell::Text(record.map(field).unwrap_or_default())
-            };
-            let limit = |field: fn(&CustomerLimitsResponse) -> Option<MinorUnits<u128>>| {
+            let text =
+                |field: fn(&CustomerResponse) -> String| Cell::Text(record.map(field).unwrap_or_default());
+            let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
                 Cell::Text(record.and_then(field).map(|minor| minor.to_string()).unwrap_or_default())
             };
             let [credit_balance, overdrawn] = split_by_sign(sum.balance);

@@ -18,7 +18,7 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::{AccountId, Amount, LedgerCode};
 use fen_connection::{Connection, report_query};
 use fen_customers::{CustomerDetails, CustomerFile, DetailField};
-use fen_json::agreement_reply::{AgreementsResponse, CustomerLimitsResponse, DepositResponse, HoldResponse};
+use fen_json::agreement_reply::{AgreementsResponse, CustomerResponse, DepositResponse, HoldResponse};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_json::reply::JsonResponse as _;
 use fen_json::responses::MinorUnits;
@@ -123,7 +123,7 @@ impl CustomerChangeArguments {
     /// Returns the record with the changes applied, or `None` if nothing changes.
     fn apply_to(
         &self,
-        current: Option<&CustomerLimitsResponse>,
+        current: Option<&CustomerResponse>,
         accounts: &[Account],
     ) -> Result<Option<CustomerRecord>, Failure> {
         if self.is_empty() {
@@ -171,8 +171,8 @@ fn parse_state(name: &str) -> Result<CustomerState, Failure> {
 }
 
 /// Returns the stored record, or an active customer without limits if there is none.
-fn to_record(current: Option<&CustomerLimitsResponse>) -> Result<CustomerRecord, Failure> {
-    let limit = |field: fn(&CustomerLimitsResponse) -> Option<MinorUnits<u128>>| {
+fn to_record(current: Option<&CustomerResponse>) -> Result<CustomerRecord, Failure> {
+    let limit = |field: fn(&CustomerResponse) -> Option<MinorUnits<u128>>| {
         current.and_then(field).map(|minor| Amount::new(minor.0))
     };
     Ok(CustomerRecord {
@@ -203,7 +203,7 @@ fn account_agreements(
     Ok(connection.run_report(report_query::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
 
-fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerLimitsResponse> {
+fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse> {
     agreed.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
 }
 

@@ -62,7 +62,7 @@ impl<W: Write> Write for ReplyWriter<W> {
     fn write(&mut self, reply: &[u8]) -> std::io::Result<usize> {
         match (self.1, std::str::from_utf8(reply)) {
             (Some(LargeIntegerFormat::Text), Ok(text)) => {
-                self.0.write_all(quote_large_numbers(text).as_bytes())?
+                self.0.write_all(quote_large_numbers(text).as_bytes())?;
             }
             (None, _) | (_, Err(_)) => self.0.write_all(reply)?,
         }

@@ -21,9 +21,7 @@ use fen_json::agreement_reply::DepositProductResponse;
 use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
 use fen_terms::shown::{currency, money, unsigned_money};
-use fen_workflows::agreement::{
-    self, DepositResponse, HoldResponse, SpendingRestrictions, SpendingRuleResponse,
-};
+use fen_workflows::agreement::{self, DepositResponse, HoldResponse, RuleResponse, SpendingRestrictions};
 use fen_workflows::files;
 use fen_workflows::formatting::{format_balance, format_id, format_input, parse_id};
 use fen_workflows::order::{self, CommandOutcome, short_number};
@@ -189,12 +187,11 @@ fn action(account: &str, kind: AgreementForm) -> String {
 /// Renders the fields of a spending rule, prefilled with its current values.
 fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
     let rule = context.agreed.purpose.rule.as_ref();
-    let sum = |getter: fn(&SpendingRuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
+    let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::MinorUnits<u128>>| {
         let minor = rule.and_then(getter).map(|minor| minor.0);
         minor.map_or_else(String::new, |minor| format_input(context.ledger, minor))
     };
-    let text =
-        |getter: fn(&SpendingRuleResponse) -> Option<String>| rule.and_then(getter).unwrap_or_default();
+    let text = |getter: fn(&RuleResponse) -> Option<String>| rule.and_then(getter).unwrap_or_default();
     let amount = FieldKind::Amount(context.ledger);
     html! {
         p.quiet { (strings.rule_help) }
@@ -211,7 +208,7 @@ fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'
     }
 }
 
-fn codes(rule: &SpendingRuleResponse) -> String {
+fn codes(rule: &RuleResponse) -> String {
     rule.payee_codes.iter().map(u16::to_string).collect::<Vec<_>>().join(", ")
 }
 
@@ -252,7 +249,7 @@ fn render_deposit(strings: &Staff, ledger: u32, deposit: &DepositResponse) -> Ma
     }
 }
 
-fn render_rule(strings: &Staff, ledger: u32, rule: &SpendingRuleResponse) -> Markup {
+fn render_rule(strings: &Staff, ledger: u32, rule: &RuleResponse) -> Markup {
     let maximum = |name: &'static str, minor: Option<fen_workflows::loan::MinorUnits<u128>>| {
         minor.map(|minor| (name, html! { (unsigned_money(ledger, minor.0)) }))
     };

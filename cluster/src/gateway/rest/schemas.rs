@@ -21,7 +21,7 @@ use fen_access::Role;
 use fen_book::operations::WriteOperation;
 use fen_json::enums;
 use fen_json::may_exceed_f64;
-use fen_json::reply::{AccountPositionResponse, BalanceLineResponse};
+use fen_json::reply::{BalanceLineResponse, PositionResponse};
 use fen_json::report::{
     AccountPageResponse, DayEndResponse, LoanStatementResponse, PortfolioResponse, Report, StatementResponse,
     TransferPageResponse, TrialBalanceResponse, TurnoversResponse,
@@ -51,7 +51,7 @@ pub(super) fn all_named_schemas() -> Schemas {
     add_operation_requests(&mut schemas);
     add_enumerations(&mut schemas);
     let responses = [
-        AccountPositionResponse::schema(),
+        PositionResponse::schema(),
         BalanceLineResponse::schema(),
         StatementResponse::schema(),
         LoanStatementResponse::schema(),

@@ -215,7 +215,7 @@ impl NodeContext {
         }
         Ok(keys
             .iter()
-            .filter_map(|key| Some((key.record, key.to_sealed_entry(records.live(key.record)?))))
+            .filter_map(|key| Some((key.record, key.combine_with_record(records.live(key.record)?))))
             .collect())
     }
 

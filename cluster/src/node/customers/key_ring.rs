@@ -68,7 +68,7 @@ impl StoredKey {
     }
 
     /// Combines the key with its record.
-    pub(super) fn to_sealed_entry(&self, record: &StoredRecord) -> SealedEntry {
+    pub(super) fn combine_with_record(&self, record: &StoredRecord) -> SealedEntry {
         SealedEntry::from_parts(entry_id(self.record), record.version, self.key, record.content.to_vec())
     }
 

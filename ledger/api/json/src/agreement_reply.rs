@@ -62,7 +62,7 @@ responses! {
     }
 
     /// An account's spending rule, and the amount spent under it.
-    struct SpendingRuleResponse of |rule: &SpendingRule| {
+    struct RuleResponse of |rule: &SpendingRule| {
         payees: Vec<String> as id,
         payee_codes: Vec<u16>,
         from: Option<String> as date [skip_serializing_if = "Option::is_none"],
@@ -87,7 +87,7 @@ responses! {
     }
 
     /// A customer's limits across all of their accounts, and the amounts they have paid.
-    struct CustomerLimitsResponse of |record: &CustomerRecord| {
+    struct CustomerResponse of |record: &CustomerRecord| {
         state: String as CustomerState,
         level: u8,
         /// The currency of the limits, or 0 if there are none.
@@ -106,10 +106,10 @@ responses! {
     struct AgreementsResponse {
         account_id: String as id,
         /// The spending rule. Without one, spending is unrestricted and is not reported.
-        rule: Option<SpendingRuleResponse> [flatten],
+        rule: Option<RuleResponse> [flatten],
         /// The holds, ordered by reference.
         holds: Vec<HoldResponse>,
-        customer: Option<CustomerLimitsResponse> [skip_serializing_if = "Option::is_none"],
+        customer: Option<CustomerResponse> [skip_serializing_if = "Option::is_none"],
     }
 }
 
@@ -126,13 +126,13 @@ fn deposit_terms_json(ledger: LedgerCode, terms: &DepositTerms) -> Value {
     Currency::from_number(ledger.get()).map_or(Value::Null, |currency| terms_to_json(terms, currency))
 }
 
-fn rule_response(rule: &SpendingRule, state: &AccountRestrictions) -> SpendingRuleResponse {
-    SpendingRuleResponse { spent: MinorUnits(state.spent), payments: state.payments, ..rule.to_response() }
+fn rule_response(rule: &SpendingRule, state: &AccountRestrictions) -> RuleResponse {
+    RuleResponse { spent: MinorUnits(state.spent), payments: state.payments, ..rule.to_response() }
 }
 
-fn customer_response(customer: &Customer, today: Day) -> CustomerLimitsResponse {
+fn customer_response(customer: &Customer, today: Day) -> CustomerResponse {
     let (spent_today, spent_this_year) = customer.spent_on(today);
-    CustomerLimitsResponse {
+    CustomerResponse {
         paid_today: MinorUnits(spent_today),
         paid_this_year: MinorUnits(spent_this_year),
         ..customer.record.to_response()

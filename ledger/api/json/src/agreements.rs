@@ -408,7 +408,7 @@ pub(crate) fn write_agreement(out: &mut String, order: &AgreementOrder, day: Bus
         AgreementAction::ClosePeriod { through } => append!(out, ",\"through\":\"{through}\""),
         AgreementAction::ReopenPeriod { from } => append!(out, ",\"from\":\"{from}\""),
         AgreementAction::Collections(order) => {
-            crate::collections::operations::write_collection_command(out, order)
+            crate::collections::operations::write_collection_command(out, order);
         }
         AgreementAction::CloseDeposit
         | AgreementAction::SetRule(_)

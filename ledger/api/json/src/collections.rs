@@ -10,9 +10,7 @@ pub use fen_book::collections::{
     DAYS_PAST_DUE_BUCKETS, GroupBy, ListCursor, LoanFilter, ROLL_RATE_STATES, WorkListSortOrder,
 };
 pub use lists::{CollectionCase, PaymentPromise, WorkList};
-pub use portfolio::{
-    PortfolioQuality, PortfolioQualityRow, RollRateRow, RollRates, VintageCurves, VintagePoint,
-};
+pub use portfolio::{PortfolioQuality, QualityRow, RollRates, RollRow, VintageCurves, VintagePoint};
 pub use queries::{
     DUE_DAYS_MAX, LoansDueSoonQuery, PAGE_LOANS_MAX, PortfolioQuery, REPORT_MONTHS_MAX, WorkListQuery,
 };

@@ -396,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn chain_end_accepts_any_transfer_of_the_chain() {
+    fn posting_or_voiding_a_chain_accepts_any_of_its_transfers() {
         let line = r#"{"op":"void_pending_chains","events":[{"id":"5","pending_id":"3"}]}"#;
         let ExecCommand::VoidPendingChains(ends) = read(line).unwrap() else { panic!("unexpected command") };
         assert_eq!((ends[0].id, ends[0].pending_id), (TransferId::new(5), TransferId::new(3)));

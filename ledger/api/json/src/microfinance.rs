@@ -6,6 +6,6 @@ mod views;
 
 pub(crate) use operations::{parse_microfinance_action, write_microfinance};
 pub use views::{
-    AccountSecurityResponse, CollateralResponse, CollateralValuationResponse, GuaranteeResponse,
-    LoanSecurityResponse, PledgeResponse, TakingsLoanResponse,
+    AccountSecurityResponse, CollateralResponse, GuaranteeResponse, LoanSecurityResponse, PledgeResponse,
+    TakingsLoanResponse, ValuationResponse,
 };

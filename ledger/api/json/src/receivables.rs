@@ -124,7 +124,7 @@ fn assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) 
 
 responses! {
     /// One holder's share of a receivable.
-    struct ReceivableHoldingResponse of |holding: &Holding| {
+    struct HoldingResponse of |holding: &Holding| {
         account_id: String as id,
         amount: MinorUnits<u128>,
         /// The accounts that are liable if the debtor does not pay, in order of recourse.
@@ -162,7 +162,7 @@ responses! {
             = (receivable.late.product_id != 0).then(|| receivable.late.product_id.to_string()),
         days_past_due: u32,
         class: String as LoanClass = receivable.class.name().to_owned(),
-        holdings: Vec<ReceivableHoldingResponse>,
+        holdings: Vec<HoldingResponse>,
         handovers: Vec<AssignmentResponse>,
     }
 }

@@ -166,7 +166,7 @@ responses! {
     }
 
     /// An open pending transfer.
-    struct PendingTransferResponse of |pending: &OpenPending| {
+    struct PendingResponse of |pending: &OpenPending| {
         id: Id,
         amount: MinorUnits<u128>,
         /// Nanoseconds since the Unix epoch; 0 if it never expires
@@ -174,10 +174,10 @@ responses! {
     }
 
     /// An account with its limit and its open pending transfers.
-    struct AccountPositionResponse of |position: &Position| {
+    struct PositionResponse of |position: &Position| {
         account: AccountResponse,
         limit: MinorUnits<u128>,
-        pendings: Vec<PendingTransferResponse>,
+        pendings: Vec<PendingResponse>,
     }
 
     /// The balances after an entry.
@@ -206,7 +206,7 @@ macro_rules! impl_json_response {
 impl_json_response! {
     Account => AccountResponse,
     Transfer => TransferResponse,
-    Position => AccountPositionResponse,
+    Position => PositionResponse,
     BalanceLine => BalanceLineResponse,
 }
 

@@ -1,6 +1,6 @@
 //! Queries for an account's deposit terms and spending restrictions.
 
-pub use fen_json::agreement_reply::{DepositResponse, HoldResponse, SpendingRuleResponse};
+pub use fen_json::agreement_reply::{DepositResponse, HoldResponse, RuleResponse};
 
 use fen_book::AccountId;
 use fen_connection::{Connection, ConnectionError, report_query};
@@ -9,7 +9,7 @@ use fen_connection::{Connection, ConnectionError, report_query};
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct SpendingRestrictions {
     /// The spending rule. Without one, funds may be spent on anything.
-    pub rule: Option<SpendingRuleResponse>,
+    pub rule: Option<RuleResponse>,
     /// The holds, ordered by reference.
     pub holds: Vec<HoldResponse>,
 }

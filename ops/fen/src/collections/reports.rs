@@ -8,7 +8,7 @@ use crate::ids::parse_day;
 use crate::print::{self, Column};
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
-use fen_json::collections::{GroupBy, PortfolioQualityRow, PortfolioQuery, RollRateRow, VintagePoint};
+use fen_json::collections::{GroupBy, PortfolioQuery, QualityRow, RollRow, VintagePoint};
 use fen_json::responses::Date;
 use fen_terms::Day;
 use fen_workflows::collections;
@@ -85,7 +85,7 @@ pub(super) fn run_quality_report(arguments: &ReportArguments, json: bool) -> Res
         Column::Number(text!("cli-collections-disbursed")),
         Column::Number(text!("cli-collections-written-off")),
     ];
-    let row = |row: &PortfolioQualityRow| {
+    let row = |row: &QualityRow| {
         vec![
             breakdown.group(row.ledger, &row.group),
             format_month_end(row.month_end),
@@ -119,7 +119,7 @@ pub(super) fn roll_rates(arguments: &ReportArguments, json: bool) -> Result<Exit
         Column::Number(text!("cli-collections-principal")),
         Column::Number(text!("cli-collections-roll-rate")),
     ];
-    let row = |row: &RollRateRow| {
+    let row = |row: &RollRow| {
         vec![
             breakdown.group(row.ledger, &row.group),
             format_month_end(row.month_end),

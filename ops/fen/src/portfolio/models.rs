@@ -3,11 +3,11 @@
 use crate::exit::Failure;
 use crate::print::{self, Column, count};
 use fen_connection::{Connection, ConnectionError, report_query};
-use fen_json::report::models::{CreditModelReport, LoansReport, ModelMonthReport, ScoreBandReport};
+use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
 use fen_workflows::formatting;
 
 /// Returns the reports of all models that have made a decision.
-pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<CreditModelReport>, Failure> {
+pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
     match books.run_report(report_query::Models(())) {
         // A cluster of an earlier release does not support decisions.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
@@ -16,7 +16,7 @@ pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<CreditModelReport>, Fa
 }
 
 /// Formats a model's report as text.
-pub(super) fn to_text(model: &CreditModelReport) -> String {
+pub(super) fn to_text(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
     let score = if model.is_risk() {
@@ -52,7 +52,7 @@ fn share(part: u64, total: u64) -> String {
     formatting::format_percentage(i128::from(part), i128::from(total))
 }
 
-fn format_month_table(months: &[ModelMonthReport]) -> String {
+fn format_month_table(months: &[MonthReport]) -> String {
     let columns = [
         Column::Text(text!("cli-portfolio-month")),
         Column::Number(text!("cli-portfolio-decisions")),
@@ -74,7 +74,7 @@ fn format_month_table(months: &[ModelMonthReport]) -> String {
     print::table(&columns, rows)
 }
 
-fn format_score_band_table(ledger: u32, bands: &[ScoreBandReport], first_time: &LoansReport) -> String {
+fn format_score_band_table(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String {
     let columns = [
         Column::Text(text!("cli-portfolio-score")),
         Column::Number(text!("cli-portfolio-decisions")),
@@ -95,7 +95,7 @@ fn format_score_band_table(ledger: u32, bands: &[ScoreBandReport], first_time: &
             formatting::format_percentage(loans.bad.0, loans.drawn.0),
         ]
     };
-    let name = |band: &ScoreBandReport| match (&band.from, &band.below) {
+    let name = |band: &BandReport| match (&band.from, &band.below) {
         (Some(from), Some(below)) => translate!("cli-common-first-to-last", first = from, last = below),
         (None, Some(below)) => translate!("cli-portfolio-below-below", below),
         (Some(from), None) => translate!("cli-portfolio-from-and-above", from),

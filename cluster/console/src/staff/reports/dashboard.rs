@@ -13,7 +13,7 @@ use crate::sum_cache::Freshness;
 use axum::response::IntoResponse;
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy};
 use fen_connection::{Connection, ConnectionError};
-use fen_json::collections::{PortfolioQuality, PortfolioQualityRow, PortfolioQuery};
+use fen_json::collections::{PortfolioQuality, PortfolioQuery, QualityRow};
 use fen_ledger::reports::Portfolio;
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::collections;
@@ -78,11 +78,7 @@ fn currency_section(dashboard: &Dashboard, ledger: u32) -> Markup {
 }
 
 /// Renders today's figures, each compared with the last month-end if there is one.
-fn key_figures(
-    portfolio: &Portfolio,
-    now: &PortfolioQualityRow,
-    before: Option<&PortfolioQualityRow>,
-) -> Markup {
+fn key_figures(portfolio: &Portfolio, now: &QualityRow, before: Option<&QualityRow>) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let ledger = now.ledger;
     let products = || portfolio.products.iter().filter(|product| product.ledger.get() == ledger);
@@ -93,7 +89,7 @@ fn key_figures(
         let sign = if difference < 0 { "−" } else { "+" };
         html! { (badge(if difference == 0 { Tone::Neutral } else { tone }, &format!("{sign}{size}"))) " " (strings.since_month_end) }
     };
-    let risk = |of: fn(&PortfolioQualityRow) -> Option<&str>| {
+    let risk = |of: fn(&QualityRow) -> Option<&str>| {
         let note = before.map(|before| {
             let difference = hundredths(of(now)) - hundredths(of(before));
             let size =
@@ -129,7 +125,7 @@ fn key_figures(
     ])
 }
 
-fn ageing(now: &PortfolioQualityRow) -> Markup {
+fn ageing(now: &QualityRow) -> Markup {
     let staff = &MessageCatalog::current().staff;
     let columns = [
         TableColumn::Text(staff.days_past_due_column),

@@ -5,7 +5,7 @@ use crate::charts::{self, Chart, Series};
 use crate::i18n::MessageCatalog;
 use crate::layout::{TableColumn, table};
 use fen_book::collections::GroupBy;
-use fen_json::collections::{PortfolioQuality, PortfolioQualityRow};
+use fen_json::collections::{PortfolioQuality, QualityRow};
 use fen_terms::shown::{count, currency, money};
 use maud::{Markup, html};
 use std::collections::BTreeSet;
@@ -29,8 +29,8 @@ pub(super) fn ledgers(report: &PortfolioQuality) -> BTreeSet<u32> {
 }
 
 /// Returns the rows of one currency, oldest first.
-pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&PortfolioQualityRow> {
-    let mut rows: Vec<&PortfolioQualityRow> = report.rows.iter().filter(|row| row.ledger == ledger).collect();
+pub(super) fn rows_by_date(report: &PortfolioQuality, ledger: u32) -> Vec<&QualityRow> {
+    let mut rows: Vec<&QualityRow> = report.rows.iter().filter(|row| row.ledger == ledger).collect();
     rows.sort_by_key(|row| (row.month_end.is_none(), row.month_end.map(|date| date.0)));
     rows
 }
@@ -47,7 +47,7 @@ pub(super) fn group_table(by: GroupBy, report: &PortfolioQuality, ledger: u32) -
         TableColumn::OptionalNumber(strings.disbursed_in_month),
         TableColumn::OptionalNumber(strings.written_off_in_month),
     ];
-    let row = |row: &PortfolioQualityRow| {
+    let row = |row: &QualityRow| {
         vec![
             html! { (group_name(by, &row.group)) },
             html! { (count(row.loans.unsigned_abs())) },
@@ -70,7 +70,7 @@ pub(super) fn trends(history: &PortfolioQuality, ledger: u32) -> Markup {
         rows.iter().map(|row| row_date(row.month_end.map(|date| date.0), today)).collect();
     // Flows are totals of a month, so their bars are labelled with the month and not with its last day.
     let months: Vec<String> = days.iter().map(|day| day.get(..7).unwrap_or(day).to_owned()).collect();
-    let series = |name: &str, of: fn(&PortfolioQualityRow) -> i128| Series {
+    let series = |name: &str, of: fn(&QualityRow) -> i128| Series {
         name: name.to_owned(),
         values: rows.iter().map(|row| of(row)).collect(),
     };

@@ -5,7 +5,7 @@ use crate::components::{Tone, badge};
 use crate::i18n::MessageCatalog;
 use crate::layout::{TableColumn, table};
 use fen_book::collections::{DAYS_PAST_DUE_BUCKETS, GroupBy, ROLL_RATE_STATES};
-use fen_json::collections::{RollRateRow, RollRates};
+use fen_json::collections::{RollRates, RollRow};
 use fen_terms::shown::money;
 use maud::{Markup, html};
 
@@ -27,7 +27,7 @@ fn tone(from: &str, to: &str) -> Tone {
     }
 }
 
-fn matrix(ledger: u32, moves: &[&RollRateRow]) -> Markup {
+fn matrix(ledger: u32, moves: &[&RollRow]) -> Markup {
     let (staff, strings) = (&MessageCatalog::current().staff, &MessageCatalog::current().reports);
     let names = ROLL_RATE_STATES.map(bucket_name);
     let mut columns = vec![TableColumn::Text(strings.at_month_start), TableColumn::Number(staff.principal)];

@@ -536,98 +536,74 @@ fn expected(
 /// rule, and payments to others also count towards her limits. Released or reversed amounts no longer count
 /// as spent. A rule that was set after a payment does not include it.
 fn expected_changes(operation: CustomerAction, condition: CustomerCondition) -> Observation {
-    const SIGNED_AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
+    const AMOUNT: i128 = OPERATION_AMOUNT.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
     let none = Observation::default();
-    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-SIGNED_AMOUNT, -1) };
+    let spent_reversal = if condition == AtTotalMax { (0, 0) } else { (-AMOUNT, -1) };
     match operation {
-        CustomerAction::Pay => Observation {
-            anna: -SIGNED_AMOUNT,
-            shop: SIGNED_AMOUNT,
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
-            ..none
-        },
-        CustomerAction::MoveOwn => {
-            Observation { anna: -SIGNED_AMOUNT, second: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
+        CustomerAction::Pay => {
+            Observation { anna: -AMOUNT, shop: AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none }
         }
-        CustomerAction::Withdraw => Observation {
-            anna: -SIGNED_AMOUNT,
-            bank: SIGNED_AMOUNT,
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
-            ..none
-        },
+        CustomerAction::MoveOwn => Observation { anna: -AMOUNT, second: AMOUNT, spent: (AMOUNT, 1), ..none },
+        CustomerAction::Withdraw => {
+            Observation { anna: -AMOUNT, bank: AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none }
+        }
         CustomerAction::Exchange => Observation {
-            anna: -SIGNED_AMOUNT,
-            bank: SIGNED_AMOUNT,
+            anna: -AMOUNT,
+            bank: AMOUNT,
             dollars: EXCHANGE_DOLLAR_AMOUNT.cast_signed(),
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
+            used: AMOUNT,
+            spent: (AMOUNT, 1),
             ..none
         },
-        CustomerAction::Reserve => {
-            Observation { reserved: SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
-        }
+        CustomerAction::Reserve => Observation { reserved: AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none },
         CustomerAction::BuyPart => Observation {
-            anna: -SIGNED_AMOUNT,
-            shop: SIGNED_AMOUNT,
-            used: SIGNED_AMOUNT,
-            spent: (SIGNED_AMOUNT, 1),
-            parts: SIGNED_AMOUNT,
+            anna: -AMOUNT,
+            shop: AMOUNT,
+            used: AMOUNT,
+            spent: (AMOUNT, 1),
+            parts: AMOUNT,
             ..none
         },
-        CustomerAction::RepayAhead => {
-            Observation { anna: -SIGNED_AMOUNT, used: SIGNED_AMOUNT, spent: (SIGNED_AMOUNT, 1), ..none }
-        }
+        CustomerAction::RepayAhead => Observation { anna: -AMOUNT, used: AMOUNT, spent: (AMOUNT, 1), ..none },
         // A commitment counts when it is made, not when it falls due.
         CustomerAction::ConfirmClaim => {
             Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none }
         }
-        CustomerAction::PaidByBank => Observation { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, ..none },
-        CustomerAction::PaidByShop => Observation { anna: SIGNED_AMOUNT, shop: -SIGNED_AMOUNT, ..none },
-        CustomerAction::SellPart => {
-            Observation { anna: SIGNED_AMOUNT, bank: -SIGNED_AMOUNT, parts: -SIGNED_AMOUNT, ..none }
-        }
-        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => {
-            Observation { bank: -SIGNED_AMOUNT, ..none }
-        }
+        CustomerAction::PaidByBank => Observation { anna: AMOUNT, bank: -AMOUNT, ..none },
+        CustomerAction::PaidByShop => Observation { anna: AMOUNT, shop: -AMOUNT, ..none },
+        CustomerAction::SellPart => Observation { anna: AMOUNT, bank: -AMOUNT, parts: -AMOUNT, ..none },
+        CustomerAction::OpenWithBalance | CustomerAction::EnterLate => Observation { bank: -AMOUNT, ..none },
         CustomerAction::Post | CustomerAction::PostChain => {
-            Observation { anna: -SIGNED_AMOUNT, shop: SIGNED_AMOUNT, reserved: -SIGNED_AMOUNT, ..none }
+            Observation { anna: -AMOUNT, shop: AMOUNT, reserved: -AMOUNT, ..none }
         }
         CustomerAction::Void | CustomerAction::Lapse => {
-            Observation { reserved: -SIGNED_AMOUNT, used: -SIGNED_AMOUNT, spent: spent_reversal, ..none }
+            Observation { reserved: -AMOUNT, used: -AMOUNT, spent: spent_reversal, ..none }
         }
-        CustomerAction::TakeBackPayment => Observation {
-            anna: SIGNED_AMOUNT,
-            shop: -SIGNED_AMOUNT,
-            used: -SIGNED_AMOUNT,
-            spent: spent_reversal,
-            ..none
-        },
+        CustomerAction::TakeBackPayment => {
+            Observation { anna: AMOUNT, shop: -AMOUNT, used: -AMOUNT, spent: spent_reversal, ..none }
+        }
         CustomerAction::TakeBackPurchase => Observation {
-            anna: SIGNED_AMOUNT,
-            shop: -SIGNED_AMOUNT,
-            used: -SIGNED_AMOUNT,
+            anna: AMOUNT,
+            shop: -AMOUNT,
+            used: -AMOUNT,
             spent: spent_reversal,
-            parts: -SIGNED_AMOUNT,
+            parts: -AMOUNT,
             ..none
         },
-        CustomerAction::TakeBackSale => {
-            Observation { anna: -SIGNED_AMOUNT, bank: SIGNED_AMOUNT, parts: SIGNED_AMOUNT, ..none }
-        }
+        CustomerAction::TakeBackSale => Observation { anna: -AMOUNT, bank: AMOUNT, parts: AMOUNT, ..none },
         // Disbursements and repayments that are due do not count towards limits.
         CustomerAction::Lend
         | CustomerAction::LendLate
         | CustomerAction::ChargeBack
         | CustomerAction::Refund
-        | CustomerAction::TakeBackRepayment => Observation { anna: SIGNED_AMOUNT, ..none },
+        | CustomerAction::TakeBackRepayment => Observation { anna: AMOUNT, ..none },
         CustomerAction::Repay
         | CustomerAction::RepayLate
         | CustomerAction::Prepay
         | CustomerAction::Recover
-        | CustomerAction::SettleLoan => Observation { anna: -SIGNED_AMOUNT, ..none },
-        CustomerAction::PassPart => Observation { parts: -SIGNED_AMOUNT, ..none },
+        | CustomerAction::SettleLoan => Observation { anna: -AMOUNT, ..none },
+        CustomerAction::PassPart => Observation { parts: -AMOUNT, ..none },
         CustomerAction::OpenLine
         | CustomerAction::Charge
         | CustomerAction::Waive

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 
 responses! {
     /// The portfolio of one group at the end of a month, and its flows in that month.
-    struct PortfolioQualityRow: Default {
+    struct QualityRow: Default {
         ledger: u32,
         /// The product's id, the officer or the branch; empty for the total and for unassigned loans
         group: String,
@@ -49,11 +49,11 @@ responses! {
     /// Portfolio at risk, collection rate and flows, by currency, group and month.
     struct PortfolioQuality {
         business_date: Option<Date>,
-        rows: Vec<PortfolioQualityRow>,
+        rows: Vec<QualityRow>,
     }
 
     /// The loans that moved from one bucket of days past due to another within a month.
-    struct RollRateRow: Default {
+    struct RollRow: Default {
         ledger: u32,
         group: String,
         /// Null for the month to date
@@ -72,7 +72,7 @@ responses! {
     /// Roll rates, by currency, group and month.
     struct RollRates {
         business_date: Option<Date>,
-        rows: Vec<RollRateRow>,
+        rows: Vec<RollRow>,
     }
 
     /// The loans first drawn in one month, at a later month-end.
@@ -148,7 +148,7 @@ fn is_current_or_closed_month(month_end: Option<Date>, business_date: Option<Dat
     month_end.is_none_or(|end| business_date.is_some_and(|today| end.0 < today.0))
 }
 
-impl PortfolioQualityRow {
+impl QualityRow {
     fn of(figure: &CollectionsReportTotal) -> Option<Self> {
         let (amount, ledger, month_end) =
             (MinorUnits(figure.tally.amount), figure.ledger.get(), figure.month_end.map(Date));
@@ -202,7 +202,7 @@ impl PortfolioQuality {
     pub fn of(book: &Book, query: &PortfolioQuery) -> Self {
         Self::from_summed_rows(
             business_date(book),
-            monthly_portfolio_totals(book, query).iter().filter_map(PortfolioQualityRow::of).collect(),
+            monthly_portfolio_totals(book, query).iter().filter_map(QualityRow::of).collect(),
         )
     }
 
@@ -211,17 +211,17 @@ impl PortfolioQuality {
         Self::from_summed_rows(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
-    fn from_summed_rows(business_date: Option<Date>, rows: Vec<PortfolioQualityRow>) -> Self {
-        let mut sums: BTreeMap<GroupKey, PortfolioQualityRow> = BTreeMap::new();
+    fn from_summed_rows(business_date: Option<Date>, rows: Vec<QualityRow>) -> Self {
+        let mut sums: BTreeMap<GroupKey, QualityRow> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
             let key = group_key(row.ledger, &row.group, row.month_end);
             sums.entry(key).and_modify(|sum| sum.accumulate(&row)).or_insert(row);
         }
-        Self { business_date, rows: sums.into_values().map(PortfolioQualityRow::with_ratios).collect() }
+        Self { business_date, rows: sums.into_values().map(QualityRow::with_ratios).collect() }
     }
 }
 
-impl RollRateRow {
+impl RollRow {
     fn of(figure: &CollectionsReportTotal) -> Option<Self> {
         let transition = usize::try_from(figure.detail).ok().filter(|_| figure.measure == Measure::Roll)?;
         Some(Self {
@@ -242,7 +242,7 @@ impl RollRates {
     pub fn of(book: &Book, query: &PortfolioQuery) -> Self {
         Self::sum(
             business_date(book),
-            monthly_portfolio_totals(book, query).iter().filter_map(RollRateRow::of).collect(),
+            monthly_portfolio_totals(book, query).iter().filter_map(RollRow::of).collect(),
         )
     }
 
@@ -251,9 +251,9 @@ impl RollRates {
         Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
-    fn sum(business_date: Option<Date>, rows: Vec<RollRateRow>) -> Self {
+    fn sum(business_date: Option<Date>, rows: Vec<RollRow>) -> Self {
         let index = |state: &str| ROLL_RATE_STATES.iter().position(|name| *name == state).unwrap_or_default();
-        let mut buckets: BTreeMap<(GroupKey, usize), BTreeMap<usize, RollRateRow>> = BTreeMap::new();
+        let mut buckets: BTreeMap<(GroupKey, usize), BTreeMap<usize, RollRow>> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
             let bucket = buckets.entry((group_key(row.ledger, &row.group, row.month_end), index(&row.from)));
             let transition = bucket.or_default().entry(index(&row.to)).and_modify(|sum| {
@@ -266,7 +266,7 @@ impl RollRates {
             let total: i128 = transitions.values().map(|row| row.principal.0).sum();
             transitions
                 .into_values()
-                .map(move |row| RollRateRow { percent: percent(row.principal.0, total), ..row })
+                .map(move |row| RollRow { percent: percent(row.principal.0, total), ..row })
         });
         Self { business_date, rows: rows.collect() }
     }

@@ -98,7 +98,7 @@ responses! {
     }
 
     /// A valuation of collateral.
-    struct CollateralValuationResponse {
+    struct ValuationResponse {
         on: Date,
         value: MinorUnits,
     }
@@ -110,7 +110,7 @@ responses! {
         value: MinorUnits,
         /// The amount pledged for loans that are still owed.
         pledged: MinorUnits,
-        valuations: Vec<CollateralValuationResponse> = valuations_of(item),
+        valuations: Vec<ValuationResponse> = valuations_of(item),
         pledges: Vec<PledgeResponse>,
     }
 
@@ -138,9 +138,9 @@ fn security_coverage_percent(security: &SecurityView) -> Option<String> {
     Some(format!("{}.{:02}", hundredths / 100, hundredths % 100))
 }
 
-fn valuations_of(item: &CollateralView) -> Vec<CollateralValuationResponse> {
+fn valuations_of(item: &CollateralView) -> Vec<ValuationResponse> {
     let valuations = item.valuations.iter();
     valuations
-        .map(|(on, value)| CollateralValuationResponse { on: Date(*on), value: MinorUnits(value.get()) })
+        .map(|(on, value)| ValuationResponse { on: Date(*on), value: MinorUnits(value.get()) })
         .collect()
 }

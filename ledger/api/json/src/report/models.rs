@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 responses! {
     /// A model's decisions and loans in one currency.
-    struct CreditModelReport {
+    struct ModelReport {
         /// The SHA-256 hash of the model file.
         model: String,
         /// The ISO 4217 numeric currency code.
@@ -17,9 +17,9 @@ responses! {
         /// The scale of the scores: `probability`, `points` or `sum`.
         scale: String as ScoreScale,
         /// In ascending order of month.
-        months: Vec<ModelMonthReport>,
+        months: Vec<MonthReport>,
         /// In ascending order of score.
-        bands: Vec<ScoreBandReport>,
+        bands: Vec<BandReport>,
         /// The model's loans to first-time borrowers.
         first_time_borrowers: LoansReport,
         /// The population stability index of the last month's scores against earlier scores. Below 0.1 the
@@ -29,7 +29,7 @@ responses! {
     }
 
     /// A model's decisions in one month.
-    struct ModelMonthReport of |stats: &MonthOfModel| {
+    struct MonthReport of |stats: &MonthOfModel| {
         /// In the form 2026-03.
         month: String = String::new(),
         approved: u64,
@@ -41,7 +41,7 @@ responses! {
     }
 
     /// The loans in one score band.
-    struct ScoreBandReport {
+    struct BandReport {
         /// The band number.
         band: i64,
         /// The inclusive lower bound of the scores.
@@ -74,7 +74,7 @@ impl LoansReport {
     }
 }
 
-impl ModelMonthReport {
+impl MonthReport {
     /// Returns the total number of applications in the month.
     pub fn application_count(&self) -> u64 {
         self.approved + self.referred + self.refused
@@ -90,13 +90,13 @@ impl ModelMonthReport {
     }
 }
 
-impl From<&ModelPerformance> for CreditModelReport {
+impl From<&ModelPerformance> for ModelReport {
     fn from(model: &ModelPerformance) -> Self {
-        let month = |((year, month), stats): (&(i32, u32), &MonthOfModel)| ModelMonthReport {
+        let month = |((year, month), stats): (&(i32, u32), &MonthOfModel)| MonthReport {
             month: format!("{year}-{month:02}"),
             ..stats.to_response()
         };
-        let months: Vec<ModelMonthReport> = model.months.iter().map(month).collect();
+        let months: Vec<MonthReport> = model.months.iter().map(month).collect();
         let mut decided: BTreeMap<i64, u64> = BTreeMap::new();
         for (band, count) in months.iter().flat_map(|month| &month.scores) {
             *decided.entry(*band).or_default() += count;
@@ -106,7 +106,7 @@ impl From<&ModelPerformance> for CreditModelReport {
             let (from, below) = model.scale.ends(band);
             let text = |score: Option<Score>| score.map(|score| score.to_string());
             let loans = model.bands.get(&band).map(LoansReport::from).unwrap_or_default();
-            ScoreBandReport { band, from: text(from), below: text(below), decided, loans }
+            BandReport { band, from: text(from), below: text(below), decided, loans }
         });
         Self {
             model: HEXLOWER.encode(&model.model),
@@ -120,7 +120,7 @@ impl From<&ModelPerformance> for CreditModelReport {
     }
 }
 
-impl CreditModelReport {
+impl ModelReport {
     fn merge(&mut self, other: Self) {
         for month in other.months {
             match self.months.binary_search_by(|existing| existing.month.cmp(&month.month)) {
@@ -148,8 +148,8 @@ impl CreditModelReport {
 }
 
 /// Merges the reports of several shards.
-pub fn merge_shard_reports(parts: impl IntoIterator<Item = CreditModelReport>) -> Vec<CreditModelReport> {
-    let mut all: Vec<CreditModelReport> = Vec::new();
+pub fn merge_shard_reports(parts: impl IntoIterator<Item = ModelReport>) -> Vec<ModelReport> {
+    let mut all: Vec<ModelReport> = Vec::new();
     for part in parts {
         let existing =
             all.iter_mut().find(|existing| existing.model == part.model && existing.ledger == part.ledger);
@@ -166,7 +166,7 @@ const DRIFT_CASES_MIN: u64 = 100;
 
 /// Returns the population stability index of the last month against all earlier months. Adds 0.5 to the count
 /// of every band, so that empty bands can be compared.
-fn population_stability_index(months: &[ModelMonthReport]) -> Option<String> {
+fn population_stability_index(months: &[MonthReport]) -> Option<String> {
     let (last, before) = months.split_last()?;
     let mut bands: BTreeMap<i64, [u64; 2]> = BTreeMap::new();
     for (sample, (band, count)) in before
@@ -200,10 +200,10 @@ fn population_stability_index(months: &[ModelMonthReport]) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn month(name: &str, scores: &[(i64, u64)]) -> ModelMonthReport {
+    fn month(name: &str, scores: &[(i64, u64)]) -> MonthReport {
         let approved = scores.iter().map(|(_, count)| count).sum();
         let scores = scores.iter().copied().collect();
-        ModelMonthReport { month: name.to_owned(), approved, referred: 0, refused: 0, scores }
+        MonthReport { month: name.to_owned(), approved, referred: 0, refused: 0, scores }
     }
 
     #[test]
@@ -225,12 +225,12 @@ mod tests {
 
     #[test]
     fn shard_reports_are_merged() {
-        let report = |band, months: Vec<ModelMonthReport>| CreditModelReport {
+        let report = |band, months: Vec<MonthReport>| ModelReport {
             model: "0f".to_owned(),
             ledger: 156,
             scale: "points".to_owned(),
             months,
-            bands: vec![ScoreBandReport {
+            bands: vec![BandReport {
                 band,
                 from: None,
                 below: None,
@@ -242,7 +242,7 @@ mod tests {
         };
         let one = report(1, vec![month("2026-03", &[(1, 3)])]);
         let text = serde_json::to_string(&one).unwrap();
-        assert_eq!(serde_json::from_str::<CreditModelReport>(&text).unwrap(), one);
+        assert_eq!(serde_json::from_str::<ModelReport>(&text).unwrap(), one);
         let others =
             [report(1, vec![month("2026-02", &[(1, 3)])]), report(0, vec![month("2026-03", &[(0, 3)])])];
         let joined = merge_shard_reports([one].into_iter().chain(others));

@@ -1,6 +1,6 @@
 //! The loan portfolio report in JSON.
 
-use super::models::CreditModelReport;
+use super::models::ModelReport;
 use crate::reply::to_json;
 use crate::responses::{Date, Id, MinorUnits, ToResponse as _, responses};
 use fen_book::loan::classes::Class;
@@ -13,7 +13,7 @@ responses! {
     struct PortfolioResponse {
         as_of: Option<Date>,
         products: Vec<ProductPortfolioResponse>,
-        models: Vec<CreditModelReport> [default, skip_serializing_if = "Vec::is_empty"],
+        models: Vec<ModelReport> [default, skip_serializing_if = "Vec::is_empty"],
     }
 
     /// The loans of one product.
@@ -21,22 +21,22 @@ responses! {
         product_id: Id,
         ledger: u32,
         approved: u64,
-        open: LoanSubsetTotalsResponse,
+        open: SliceResponse,
         borrowers: u64,
         closed: u64,
-        given_up: LoanSubsetTotalsResponse,
+        given_up: SliceResponse,
         recovered: MinorUnits,
-        sold: LoanSubsetTotalsResponse,
+        sold: SliceResponse,
         drawn_loans: u64,
         drawn: MinorUnits,
         first_time_loans: u64,
         first_time_drawn: MinorUnits,
         non_performing: MinorUnits = product.non_performing().to_response(),
         non_performing_parts_per_million: Option<u64> = non_performing_ppm(product),
-        non_accrual: LoanSubsetTotalsResponse,
-        classes: BTreeMap<String, LoanSubsetTotalsResponse> =
+        non_accrual: SliceResponse,
+        classes: BTreeMap<String, SliceResponse> =
             slices_by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
-        stages: BTreeMap<String, LoanSubsetTotalsResponse> =
+        stages: BTreeMap<String, SliceResponse> =
             slices_by_name(["1", "2", "3"].into_iter(), &product.stages),
         ageing: Vec<AgeingResponse> = ageing(&product.ageing),
         vintages: Vec<VintageResponse> = product.vintages.iter().map(vintage).collect(),
@@ -46,7 +46,7 @@ responses! {
     }
 
     /// Totals for a subset of the loans.
-    struct LoanSubsetTotalsResponse of |slice: &Slice| {
+    struct SliceResponse of |slice: &Slice| {
         loans: u64,
         principal: MinorUnits,
         provision: MinorUnits,
@@ -55,7 +55,7 @@ responses! {
     /// Loans grouped by days past due.
     struct AgeingResponse {
         days_past_due: String,
-        slice: LoanSubsetTotalsResponse [flatten],
+        slice: SliceResponse [flatten],
     }
 
     /// Loans grouped by the month of their first draw.
@@ -80,8 +80,8 @@ responses! {
 fn slices_by_name<'a>(
     names: impl Iterator<Item = &'a str>,
     slices: &[Slice],
-) -> BTreeMap<String, LoanSubsetTotalsResponse> {
-    names.map(str::to_owned).zip(slices.iter().map(LoanSubsetTotalsResponse::from)).collect()
+) -> BTreeMap<String, SliceResponse> {
+    names.map(str::to_owned).zip(slices.iter().map(SliceResponse::from)).collect()
 }
 
 fn ageing(slices: &[Slice]) -> Vec<AgeingResponse> {
@@ -108,7 +108,7 @@ pub fn format_portfolio(portfolio: &Portfolio) -> String {
 }
 
 /// Formats the portfolio together with the credit models that decided its loans.
-pub fn portfolio_with_models(portfolio: &Portfolio, models: &[CreditModelReport]) -> String {
+pub fn portfolio_with_models(portfolio: &Portfolio, models: &[ModelReport]) -> String {
     to_json(&PortfolioResponse {
         models: models.to_vec(),
         as_of: portfolio.as_of.and_then(Date::of),

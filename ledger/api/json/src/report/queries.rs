@@ -7,7 +7,7 @@
 //! An in-process ledger and a cluster return the same results: a gateway forwards the request line to the
 //! shards and merges their results.
 
-use super::models::{self, CreditModelReport};
+use super::models::{self, ModelReport};
 use crate::agreement_reply::{AgreementsResponse, DepositProductResponse, DepositResponse};
 use crate::collections::{
     CollectionCase, LoanFilter, LoansDueSoonQuery, PortfolioQuality, PortfolioQuery, RollRates,
@@ -299,7 +299,7 @@ reports! {
 
     /// The performance of each credit model.
     "lookup_models" "/v1/models" Model
-    Models(nothing: ()) -> CreditModelReport, MERGE_BY_MODEL, |book| convert_all(&book.model_performance());
+    Models(nothing: ()) -> ModelReport, MERGE_BY_MODEL, |book| convert_all(&book.model_performance());
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
@@ -365,7 +365,10 @@ reports! {
 impl Report {
     /// Returns the selection of a report whose result combines many loans. Such a result cannot be filtered
     /// afterwards, so a gateway narrows the selection to the caller's grants.
-    #[allow(clippy::wildcard_enum_match_arm, reason = "the other reports have a result for each subject")]
+    #[allow(
+        clippy::wildcard_enum_match_arm,
+        reason = "the other reports return one result per requested object, and are filtered afterwards"
+    )]
     pub fn loan_filter(&mut self) -> Option<&mut LoanFilter> {
         match self {
             Self::OverdueLoans(query) => Some(&mut query.filter),
@@ -476,7 +479,7 @@ fn concatenate(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>>
     reason = "shares a signature with merge functions that consume their input"
 )]
 fn merge_by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
-    let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<CreditModelReport>(json));
+    let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
     models::merge_shard_reports(parts.collect::<Result<Vec<_>, _>>()?)
         .iter()
         .map(|model| serde_json::to_string(model).map(Some))

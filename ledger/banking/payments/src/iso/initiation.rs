@@ -417,7 +417,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 self.record_account(id, name);
             }
             Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => {
-                self.record_purpose(text)
+                self.record_purpose(text);
             }
             Tag::Code if self.owner == Tag::LocalInstrument => self.set_instant(text == "INST"),
             Tag::Proprietary if self.owner == Tag::LocalInstrument => {
@@ -548,7 +548,8 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 Some(Ok(product)) => item.product_id = product,
                 Some(Err(error)) => item.record_error(error),
                 None => {
-                    item.product_id = self.rules.id_for_name(self.rules.default_of("product_id")).unwrap_or(0)
+                    item.product_id =
+                        self.rules.id_for_name(self.rules.default_of("product_id")).unwrap_or(0);
                 }
             }
             match crate::rows::parse_terms(&loan_terms.each_ref().map(String::as_str), None) {

@@ -393,7 +393,7 @@ impl Fixture {
                 self.set_record(r#","owed_max":"1""#);
             }
             CustomerCondition::LimitsInDollars => {
-                self.set_record(r#","ledger":840,"day_max":"1","year_max":"1""#)
+                self.set_record(r#","ledger":840,"day_max":"1","year_max":"1""#);
             }
             AtDayMax => self.set_record(r#","day_max":"1""#),
             AtBalanceMax => self.set_record(r#","balance_max":"1""#),
