@@ -168,7 +168,7 @@ pub enum DirectoryChange {
     Granted {
         /// The shard.
         group: u32,
-        /// See [`fen_access::Access::grants_version`].
+        /// See [`fen_access::AccessControl::grants_version`].
         version: u32,
     },
     /// Records that a command failed on one replica of a shard. Available from

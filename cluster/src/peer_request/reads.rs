@@ -151,7 +151,7 @@ queries! {
     /// The callers that opened the given accounts, in the same format.
     Long OpenedBy(ids: wire::Ids);
     /// The amounts that a user was allowed to move without approval today across all shards; sent to the
-    /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DaySum)s as JSON.
+    /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DailyTotal)s as JSON.
     Quick AllowedToday(person: wire::Command);
     /// The details that loan events leave for the ledger to determine. Returns JSON with an `OrderDetails`
     /// for each.
