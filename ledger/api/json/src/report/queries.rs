@@ -205,7 +205,7 @@ macro_rules! reports {
                 }
             }
 
-            /// Parses the responses of `fen exec` to this report or to its [parts](Self::in_parts).
+            /// Parses the responses of `fen exec` to this report or to its [parts](Self::split_by_ids).
             ///
             /// # Errors
             /// Returns an error if a response cannot be parsed.
