@@ -63,7 +63,7 @@ impl CompactLoanState {
             waived_penalties: _,
             owed_at_write_off: _,
             concessions,
-            // The next four are set only with a sale, a fee, or a change of the terms or the rows.
+            // The next three are set only with a sale, a fee, or a change of the terms or the rows.
             sale_price: _,
             fee_schedules: _,
             accrued_since: _,
