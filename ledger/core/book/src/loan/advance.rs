@@ -108,7 +108,7 @@ impl LoanLifecycle<'_> {
 
     /// Applies interest that was paid for future days to the principal, and then to the other amounts due, because
     /// those days will never be billed.
-    pub(super) fn apply_unearned_interest(&mut self, on: Day) {
+    fn apply_unearned_interest(&mut self, on: Day) {
         if !self.event_behaviour.writes_off_amount_owed() || self.contract.interest_on != InterestOn::Schedule
         {
             return;
@@ -137,5 +137,22 @@ impl LoanLifecycle<'_> {
             }
         }
         self.subsidise();
+    }
+
+    /// Applies interest that was paid for future days, and returns the amounts that are still owed. What the rows
+    /// cannot absorb reduces the charges that have accrued but are not billed yet.
+    pub(super) fn net_debt_for_write_off(&mut self, on: Day) -> Parts {
+        self.apply_unearned_interest(on);
+        let mut owed = self.owed_on_settlement(on);
+        if !self.event_behaviour.writes_off_amount_owed() {
+            return owed;
+        }
+        let mut rest = self.unearned_interest_paid(on);
+        for component in [Component::Interest, Component::Fee, Component::Penalty] {
+            let part = rest.min(owed[component]).or_zero();
+            owed[component] -= part;
+            rest -= part;
+        }
+        owed
     }
 }

@@ -23,8 +23,7 @@ impl LoanLifecycle<'_> {
     }
 
     pub(super) fn write_off(&mut self, on: Day) -> Parts {
-        self.apply_unearned_interest(on);
-        let owed = self.owed_on_settlement(on);
+        let owed = self.net_debt_for_write_off(on);
         self.owed_at_write_off = owed.total();
         let mut parts = Parts::ZERO;
         for row in &mut self.rows {

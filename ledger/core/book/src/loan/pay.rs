@@ -303,7 +303,7 @@ impl LoanLifecycle<'_> {
         Parts { interest: (owed.interest - self.unearned_interest_paid(on)).or_zero(), ..owed }
     }
 
-    fn unearned_interest_paid(&self, on: Day) -> Money {
+    pub(super) fn unearned_interest_paid(&self, on: Day) -> Money {
         self.unearned_interest_by_row(on).into_iter().map(|(_, amount)| amount).sum()
     }
 

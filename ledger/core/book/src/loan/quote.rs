@@ -73,19 +73,21 @@ impl Loans {
 
     /// Adds the changes of rate that the day-ends before a date will make.
     fn add_repricings(&self, loan: &mut Loan, before: Day) {
-        // Each day-end makes at most one change.
-        let mut closing = self.today();
-        while let Some(due) = self.rate_path(loan).next_due(&loan.events) {
+        let (mut closing, mut applied_on) = (self.today(), None);
+        while let Some(due) =
+            self.rate_path(loan).next_due(&loan.events).filter(|due| applied_on < Some(*due))
+        {
             closing = closing.max(due);
             if closing >= before {
                 return;
             }
             let mut attempts = self.repricing_attempts(loan, due, closing).into_iter();
-            let Some(repriced) = attempts.find_map(|(on, rate)| self.with_rate(loan, on, rate)) else {
+            let Some(repriced) =
+                attempts.find_map(|(on, rate)| Some((self.with_rate(loan, on, rate)?, Some(on))))
+            else {
                 return;
             };
-            *loan = repriced;
-            closing = closing.plus_days(1).unwrap_or(before);
+            (*loan, applied_on) = repriced;
         }
     }
 

@@ -231,18 +231,16 @@ fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<Give
     let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
     let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
     let mut lifecycle = loan.replay_events(&before, first.0).ok()?;
-    if current.charged_off.is_none() {
+    let parts = if current.charged_off.is_none() {
         lifecycle.event_behaviour = loan.event_behaviours.of(first.1).max(loan.contract.behaviour);
-        lifecycle.apply_unearned_interest(first.0);
-    }
+        lifecycle.net_debt_for_write_off(first.0)
+    } else {
+        lifecycle.owed_on_settlement(first.0)
+    };
     // Receipts after a charge-off pay instalments; receipts after a write-off do not.
     let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
     let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
-    Some(GivenUp {
-        on: first.0,
-        parts: lifecycle.owed_on_settlement(first.0),
-        recovered: since + current.recovered,
-    })
+    Some(GivenUp { on: first.0, parts, recovered: since + current.recovered })
 }
 
 /// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.

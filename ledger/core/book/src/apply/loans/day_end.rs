@@ -217,7 +217,9 @@ impl Book {
             self.day_end_item = Some(DayEndItem::Loan(*slot).into());
             #[cfg(feature = "planted")]
             crate::planted::fail_at_loan(self.loans.register.record(*slot).id);
-            self.reprice_by_product(*slot, day, timestamp, prefetch);
+            if self.reprice_or_requeue(*slot, day, timestamp, prefetch) {
+                continue;
+            }
             self.collect_due_from_borrower(*slot, day, timestamp, prefetch);
             self.write_off_by_rule(*slot, day, timestamp, prefetch);
             let product_id = self.loans.register.agreement(*slot).product_id;

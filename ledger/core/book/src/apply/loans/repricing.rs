@@ -11,18 +11,39 @@ use crate::quantity::{BusinessDate, Timestamp};
 use fen_terms::Day;
 
 impl Book {
-    /// Applies a loan's next repricing if it is effective before `day`. A further one waits for the next day.
-    pub(super) fn reprice_by_product(
+    /// Applies a loan's next repricing if it is effective before `day`.
+    ///
+    /// One unit of the chunk budget has timestamps for one repricing. If a further one is due, the loan returns to
+    /// the calendar for `day` and the result is `true`: the caller must leave its other steps to that later turn.
+    pub(super) fn reprice_or_requeue(
         &mut self,
         slot: LoanSlot,
         day: Day,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
-    ) {
-        let Some(due) = self.loans.repricing_due(slot, &self.accounts).filter(|due| *due < day) else {
-            return;
+    ) -> bool {
+        let Some(applied_on) = self.apply_next_repricing(slot, day, timestamp, prefetch) else {
+            return false;
         };
-        let Some(yesterday) = day.plus_days(-1) else { return };
+        let next = self.loans.repricing_due(slot, &self.accounts);
+        let is_due = next.is_some_and(|due| applied_on < due && due < day)
+            && self.loans.register.record(slot).wakes_on() == Some(day);
+        if is_due {
+            self.loans.register.calendar.schedule(day, slot);
+        }
+        is_due
+    }
+
+    /// Returns the effective date of the repricing, if one was applied.
+    fn apply_next_repricing(
+        &mut self,
+        slot: LoanSlot,
+        day: Day,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> Option<Day> {
+        let due = self.loans.repricing_due(slot, &self.accounts).filter(|due| *due < day)?;
+        let yesterday = day.plus_days(-1)?;
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
@@ -37,8 +58,9 @@ impl Book {
             let mut operation = LoanOrder { id, loan_id, effective_on: BusinessDate::new(on.number()), act };
             let outcome = self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
             if outcome.status == LoanStatus::Created {
-                return;
+                return Some(on);
             }
         }
+        None
     }
 }
