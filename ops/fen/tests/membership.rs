@@ -267,16 +267,18 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     // A node that has lost its data directory is not accepted under its old identity.
     nodes.kill(5);
     std::fs::remove_dir_all(nodes.directory().join("node-5")).unwrap();
-    if !nodes.try_start(5, &[], &[]) {
-        // A peer already reported that the node's log used to be longer.
-        return;
-    }
+    // It exits, at startup or later, if a peer first reports that its log used to be longer.
+    let mut has_exited = !nodes.try_start(5, &[], &[]);
     wait_until("its peers should reject it", async || {
-        let health = observer.health().await;
-        health.is_ok_and(|health| {
-            health.refused.iter().any(|reason| reason.contains("a different data directory"))
-        })
+        has_exited = has_exited || nodes.has_failed(5);
+        has_exited
+            || observer.health().await.is_ok_and(|health| {
+                health.refused.iter().any(|reason| reason.contains("a different data directory"))
+            })
     })
     .await;
+    if has_exited {
+        return;
+    }
     wait_for_status(&nodes, &nodes.endpoints(&[4])[0], 1, &["fen cluster replace-node --lost 5"]).await;
 }

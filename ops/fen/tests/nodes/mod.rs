@@ -89,6 +89,12 @@ impl Nodes {
         true
     }
 
+    /// Returns whether a node that came up has since exited with an error.
+    pub(crate) fn has_failed(&mut self, node: u64) -> bool {
+        let (_, child) = self.running.iter_mut().find(|(id, _)| *id == node).unwrap();
+        child.try_wait().unwrap().is_some_and(|status| !status.success())
+    }
+
     /// Kills a node.
     pub(crate) fn kill(&mut self, node: u64) {
         let index = self.running.iter().position(|(id, _)| *id == node).unwrap();
