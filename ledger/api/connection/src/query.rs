@@ -6,7 +6,7 @@ use fen_book::loan::product::ProductId;
 use fen_book::payment_files::{BatchEntry, Instructions, Which};
 use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
 use fen_json::loan_reply::LoanResponse;
-use fen_json::report::{Report, ReportResults, TypedReport, report_query};
+use fen_json::report::{Report, ReportResults, TypedReportQuery, report_query};
 use fen_ledger::export::{ExportLine, ExportRequest};
 use fen_ledger::reports::{DayEndStatus, Portfolio, TrialBalanceLine};
 use fen_ledger::{
@@ -149,11 +149,11 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// See [`Connection::read`].
-    pub fn run_report<Q: TypedReport>(
+    pub fn run_report<Q: TypedReportQuery>(
         &self,
         typed_report: Q,
     ) -> Result<Vec<Option<Q::Output>>, ConnectionError> {
-        Q::extract_results(self.report(typed_report.report())?).ok_or_else(response_mismatch)
+        Q::extract_results(self.report(typed_report.into_untyped_request())?).ok_or_else(response_mismatch)
     }
 
     /// Looks up a loan as of the business date.

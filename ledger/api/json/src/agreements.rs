@@ -76,8 +76,8 @@ fn parse_deposit_product(json: &Json, path: &FieldPath) -> Result<DepositProduct
     let json = to_major_units(json, currency);
     let fields = ObjectFields::of(&json, path, &known)?;
     let terms = parse_deposit_terms(&fields, currency)?;
-    let charges =
-        fields.optional("charges", |json, path| charges(json, path, currency, terms.overdraft.is_some()))?;
+    let charges = fields
+        .optional("charges", |json, path| parse_charges(json, path, currency, terms.overdraft.is_some()))?;
     let dormant_after = fields.optional("dormant_after_months", integer)?.unwrap_or_default();
     if dormant_after > 0 && terms.term.is_some() {
         let reason =
@@ -94,7 +94,7 @@ fn parse_deposit_product(json: &Json, path: &FieldPath) -> Result<DepositProduct
 }
 
 /// Parses an account's charges. By default, an account with an overdraft may use it to pay them.
-fn charges(
+fn parse_charges(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
@@ -111,7 +111,7 @@ fn charges(
     ];
     let fields = ObjectFields::of(json, path, &known)?;
     let amount = |name: &str| {
-        let amount = fields.optional(name, |json, path| crate::terms::money(json, path, currency))?;
+        let amount = fields.optional(name, |json, path| crate::terms::parse_money(json, path, currency))?;
         Ok(Amount::new(amount.map_or(0, Money::get)))
     };
     Ok(Charges {
@@ -205,7 +205,7 @@ fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<Agreemen
         WriteOperation::EndRule => AgreementAction::EndRule,
         WriteOperation::Hold => AgreementAction::Hold {
             reference: fields.required("reference", id)?,
-            amount: fields.optional("amount", hold_amount)?.unwrap_or(Amount::MAX),
+            amount: fields.optional("amount", parse_hold_amount)?.unwrap_or(Amount::MAX),
             released_by: parse_account_ids(fields, "released_by", PARTIES_MAX)?,
         },
         WriteOperation::Release => AgreementAction::Release {
@@ -262,7 +262,7 @@ fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<Agreemen
 }
 
 /// Parses a hold amount, which must not be zero.
-fn hold_amount(json: &Json, path: &FieldPath) -> Result<Amount, FieldError> {
+fn parse_hold_amount(json: &Json, path: &FieldPath) -> Result<Amount, FieldError> {
     Some(parse_minor_units(json, path)?)
         .filter(|minor| *minor > 0)
         .map(Amount::new)
@@ -306,8 +306,9 @@ fn parse_account_ids(
     name: &str,
     count_max: usize,
 ) -> Result<Vec<AccountId>, FieldError> {
-    let ids =
-        fields.optional(name, |json, path| bounded_list(json, path, count_max, id))?.unwrap_or_default();
+    let ids = fields
+        .optional(name, |json, path| parse_bounded_list(json, path, count_max, id))?
+        .unwrap_or_default();
     Ok(ids.into_iter().map(AccountId::new).collect())
 }
 
@@ -316,7 +317,7 @@ fn parse_spending_rule(fields: &ObjectFields) -> Result<SpendingRule, FieldError
     Ok(SpendingRule {
         payees: parse_account_ids(fields, "payees", PAYEES_MAX)?,
         payee_codes: fields
-            .optional("payee_codes", |json, path| bounded_list(json, path, PAYEES_MAX, integer))?
+            .optional("payee_codes", |json, path| parse_bounded_list(json, path, PAYEES_MAX, integer))?
             .unwrap_or_default()
             .into_iter()
             .map(Code::new)
@@ -331,7 +332,7 @@ fn parse_spending_rule(fields: &ObjectFields) -> Result<SpendingRule, FieldError
     })
 }
 
-fn bounded_list<T>(
+fn parse_bounded_list<T>(
     json: &Json,
     path: &FieldPath,
     count_max: usize,
@@ -354,7 +355,7 @@ fn parse_interest_correction(fields: &ObjectFields) -> Result<Option<Correction>
 
 /// Parses a signed amount in minor units.
 fn parse_signed_amount(json: &Json, path: &FieldPath) -> Result<i128, FieldError> {
-    let digits = crate::terms::decimal_digits(json, path, "\"-12\"")?;
+    let digits = crate::terms::parse_decimal_digits(json, path, "\"-12\"")?;
     digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))
 }
 

@@ -128,10 +128,10 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
             Ok(ExecCommand::SetLimits(parse_batch_field(fields, "events", EVENTS_MAX, limit_change)?))
         }
         "post_pending_chains" => {
-            chain_ends(fields, TransferFlags::POST_PENDING_TRANSFER).map(ExecCommand::PostPendingChains)
+            parse_chain_ends(fields, TransferFlags::POST_PENDING_TRANSFER).map(ExecCommand::PostPendingChains)
         }
         "void_pending_chains" => {
-            chain_ends(fields, TransferFlags::VOID_PENDING_TRANSFER).map(ExecCommand::VoidPendingChains)
+            parse_chain_ends(fields, TransferFlags::VOID_PENDING_TRANSFER).map(ExecCommand::VoidPendingChains)
         }
         "lookup_accounts" => Ok(ExecCommand::LookupAccounts(parse_lookup_ids(fields, AccountId::new)?)),
         "lookup_transfers" => Ok(ExecCommand::LookupTransfers(parse_lookup_ids(fields, TransferId::new)?)),
@@ -208,7 +208,7 @@ fn parse_create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     })
 }
 
-fn chain_ends(fields: &[Field], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
+fn parse_chain_ends(fields: &[Field], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
     parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| chain_end(json, path, flags))
 }
 

@@ -17,31 +17,33 @@ pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecis
     let amount = |name| Ok(fields.optional(name, parse_minor_units)?.map(Amount::new).unwrap_or_default());
     Ok(CreditDecision {
         id: fields.required("id", id)?,
-        model: fields.required("model", hash)?,
-        policy: fields.required("policy", hash)?,
-        features: fields.required("features", hash)?,
-        hash: fields.required("hash", hash)?,
+        model: fields.required("model", parse_hash)?,
+        policy: fields.required("policy", parse_hash)?,
+        features: fields.required("features", parse_hash)?,
+        hash: fields.required("hash", parse_hash)?,
         outcome: fields.required("decision", |json, path| {
-            choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name)
+            parse_choice(json, path, DecisionOutcome::ALL, DecisionOutcome::name)
         })?,
         cause: fields
-            .optional("cause", |json, path| choice(json, path, DecisionCause::ALL, DecisionCause::name))?
+            .optional("cause", |json, path| {
+                parse_choice(json, path, DecisionCause::ALL, DecisionCause::name)
+            })?
             .unwrap_or(DecisionCause::Score),
         scale: fields
-            .required("scale", |json, path| choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
-        score: fields.required("score", score)?,
+            .required("scale", |json, path| parse_choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
+        score: fields.required("score", parse_score)?,
         ledger: LedgerCode::new(fields.required("ledger", integer)?),
         amount: amount("amount")?,
         limit: amount("limit")?,
         annual_rate: fields.optional("annual_rate", percent)?,
         periods: fields.optional("periods", integer)?,
         shared: fields.optional("shared", parse_shared_records)?.unwrap_or_default(),
-        sandbox: fields.optional("sandbox", sandbox)?,
+        sandbox: fields.optional("sandbox", parse_sandbox)?,
     })
 }
 
 /// Parses one of a fixed set of names.
-fn choice<T: Copy>(
+fn parse_choice<T: Copy>(
     json: &Json,
     path: &FieldPath,
     variants: &[T],
@@ -54,7 +56,7 @@ fn choice<T: Copy>(
     })
 }
 
-fn hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
+fn parse_hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
     let digits = text(json, path)?;
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let is_hash = digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -62,7 +64,7 @@ fn hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
     bytes.and_then(|bytes| bytes.try_into().ok()).ok_or_else(|| path.error("must be 64 hexadecimal digits"))
 }
 
-fn score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
+fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
     let digits = match json {
         Json::Number(digits) => *digits,
         Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => text(json, path)?,
@@ -80,13 +82,13 @@ fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecor
         let fields = ObjectFields::of(json, &path, &["consent", "record"])?;
         Ok(SharedRecord {
             consent: fields.required("consent", id)?,
-            record: fields.required("record", hash)?,
+            record: fields.required("record", parse_hash)?,
         })
     };
     records.iter().enumerate().map(record).collect()
 }
 
-fn sandbox(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
+fn parse_sandbox(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
     let fields = ObjectFields::of(json, path, &["approvals", "amount", "last_day"])?;
     Ok(Sandbox {
         approvals: fields.required("approvals", integer)?,

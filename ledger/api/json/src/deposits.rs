@@ -4,7 +4,9 @@
 //! JSON numbers, parsed exactly as written.
 
 use crate::fields::parse_each;
-use crate::terms::{ObjectFields, choices, currency, day, decimal_digits, money, percent, rounding_mode};
+use crate::terms::{
+    ObjectFields, choices, day, parse_currency, parse_decimal_digits, parse_money, percent, rounding_mode,
+};
 use crate::{FieldError, FieldPath, Json, integer, text};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
@@ -60,7 +62,7 @@ choices! {
 /// Parses a deposit and its currency.
 pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
     let fields = ObjectFields::of(json, &FieldPath::Root, &DEPOSIT_FIELDS)?;
-    let currency = fields.required("currency", currency)?;
+    let currency = fields.required("currency", parse_currency)?;
     let opened_on = fields.required("opened_on", day)?;
     let terms = parse_deposit_terms(&fields, currency)?;
     let closed_on = fields.optional("closed_on", day)?;
@@ -68,7 +70,7 @@ pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
         opened_on,
         through: opened_on,
         closed_on,
-        movements: fields.required("movements", |json, path| movements(json, path, currency))?,
+        movements: fields.required("movements", |json, path| parse_movements(json, path, currency))?,
         terms,
     };
     // The closing or maturity date determines how long the deposit earns interest.
@@ -90,7 +92,7 @@ pub(crate) fn parse_deposit_terms(
 ) -> Result<DepositTerms, FieldError> {
     let balance = fields.optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
     let rounding = fields
-        .optional("rounding", |json, path| rounding(json, path, currency, RoundingMode::HalfUp))?
+        .optional("rounding", |json, path| parse_rounding(json, path, currency, RoundingMode::HalfUp))?
         .unwrap_or(InterestRounding {
             mode: RoundingMode::HalfUp,
             to: RoundingUnit::MINOR,
@@ -98,13 +100,14 @@ pub(crate) fn parse_deposit_terms(
         });
     let posting = fields.optional("posting", parse_posting_schedule)?;
     let (posting, year_ends_in) = posting.unzip();
-    let overdraft = fields.optional("overdraft", |json, path| overdraft(json, path, currency))?;
+    let overdraft = fields.optional("overdraft", |json, path| parse_overdraft(json, path, currency))?;
     let (overdraft, charged_overdraft) = overdraft.unzip();
     let (early, held_rates) =
         fields.optional("early", |json, path| parse_early_withdrawal(json, path, currency))?.unzip();
-    let taxes = fields.optional("withholding", |json, path| withholdings(json, path, currency, rounding))?;
+    let taxes =
+        fields.optional("withholding", |json, path| parse_withholdings(json, path, currency, rounding))?;
     let mut taxes = taxes.unwrap_or_default().into_iter();
-    let rates = rates(fields, currency)?;
+    let rates = parse_rates(fields, currency)?;
     // An account may earn no interest and still be charged for an overdraft.
     let zero_rate = || overdraft.map(|_| vec![Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }]);
     Ok(DepositTerms {
@@ -127,9 +130,9 @@ pub(crate) fn parse_deposit_terms(
             .flatten(),
         overdraft,
         withholding: taxes.next(),
-        term: fields.optional("term", term)?,
+        term: fields.optional("term", parse_term)?,
         early,
-        after_maturity: fields.optional("after_maturity", after_maturity)?,
+        after_maturity: fields.optional("after_maturity", parse_after_maturity)?,
         backdated: fields.optional("backdated", backdated)?.unwrap_or(Backdated::Rebook),
         further_taxes: taxes.collect(),
         charged_overdraft: charged_overdraft.unwrap_or(ChargedOverdraft::BeyondFree),
@@ -148,21 +151,21 @@ fn default_day_count(balance: BalanceRule) -> Counting {
     }
 }
 
-fn movements(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Movement>, FieldError> {
+fn parse_movements(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Movement>, FieldError> {
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["on", "amount", "booked_on"])?;
         Ok(Movement {
             on: fields.required("on", day)?,
-            amount: fields.required("amount", |json, path| signed_money(json, path, currency))?,
+            amount: fields.required("amount", |json, path| parse_signed_money(json, path, currency))?,
             booked_on: fields.optional("booked_on", day)?,
         })
     })
 }
 
 /// Parses a signed amount of money.
-fn signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Result<i128, FieldError> {
+fn parse_signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Result<i128, FieldError> {
     let example = Money::new(1_000_000).display(currency.decimals()).to_string();
-    let digits = decimal_digits(json, path, &format!("\"{example}\" or \"-{example}\""))?;
+    let digits = parse_decimal_digits(json, path, &format!("\"{example}\" or \"-{example}\""))?;
     let (amount, sign) = digits.strip_prefix('-').map_or((digits, 1), |amount| (amount, -1));
     let minor = Money::parse(amount, currency.decimals()).and_then(|money| i128::try_from(money.get()).ok());
     minor.map(|minor| sign * minor).ok_or_else(|| {
@@ -174,17 +177,17 @@ fn signed_money(json: &Json, path: &FieldPath, currency: Currency) -> Result<i12
     })
 }
 
-fn annual_rate(json: &Json, path: &FieldPath) -> Result<AnnualRate, FieldError> {
-    let digits = decimal_digits(json, path, "\"2.5\"")?;
+fn parse_annual_rate(json: &Json, path: &FieldPath) -> Result<AnnualRate, FieldError> {
+    let digits = parse_decimal_digits(json, path, "\"2.5\"")?;
     AnnualRate::parse(digits).ok_or_else(|| {
         path.error(format!("'{digits}' is not a rate; write it like \"2.5\" or \"-0.5\", from -100 to 10000"))
     })
 }
 
 /// Parses either `annual_rate` or `tiers`.
-fn rates(fields: &ObjectFields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
-    let tiers = fields.optional("tiers", |json, path| tiers(json, path, currency))?;
-    match (fields.optional("annual_rate", annual_rate)?, tiers) {
+fn parse_rates(fields: &ObjectFields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
+    let tiers = fields.optional("tiers", |json, path| parse_tiers(json, path, currency))?;
+    match (fields.optional("annual_rate", parse_annual_rate)?, tiers) {
         (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
         (None, tiers) => Ok(tiers),
         (Some(_), Some(_)) => {
@@ -193,12 +196,14 @@ fn rates(fields: &ObjectFields, currency: Currency) -> Result<Option<Vec<Tier>>,
     }
 }
 
-fn tiers(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Tier>, FieldError> {
+fn parse_tiers(json: &Json, path: &FieldPath, currency: Currency) -> Result<Vec<Tier>, FieldError> {
     let mut tiers = parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["above", "annual_rate"])?;
         Ok(Tier {
-            above: fields.optional("above", |json, path| money(json, path, currency))?.unwrap_or(Money::ZERO),
-            annual_rate: fields.required("annual_rate", annual_rate)?,
+            above: fields
+                .optional("above", |json, path| parse_money(json, path, currency))?
+                .unwrap_or(Money::ZERO),
+            annual_rate: fields.required("annual_rate", parse_annual_rate)?,
         })
     })?;
     tiers.sort_by_key(|tier| tier.above);
@@ -212,7 +217,7 @@ fn parse_rate_changes(
 ) -> Result<Vec<RateChange>, FieldError> {
     let mut changes = parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["on", "annual_rate", "tiers"])?;
-        let tiers = rates(&fields, currency)?;
+        let tiers = parse_rates(&fields, currency)?;
         Ok(RateChange {
             on: fields.required("on", day)?,
             tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
@@ -225,7 +230,7 @@ fn parse_rate_changes(
 fn parse_minimum_balance(json: &Json, path: &FieldPath, currency: Currency) -> Result<Minimum, FieldError> {
     let fields = ObjectFields::of(json, path, &["amount", "by"])?;
     Ok(Minimum {
-        amount: fields.required("amount", |json, path| money(json, path, currency))?,
+        amount: fields.required("amount", |json, path| parse_money(json, path, currency))?,
         by: fields.optional("by", minimum_by)?.unwrap_or(MinimumBy::Day),
     })
 }
@@ -261,7 +266,7 @@ fn parse_rounding_unit(
     path: &FieldPath,
     currency: Currency,
 ) -> Result<RoundingUnit, FieldError> {
-    let digits = decimal_digits(json, path, "\"0.01\"")?;
+    let digits = parse_decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
         path.error(format!(
             "'{digits}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"
@@ -271,7 +276,7 @@ fn parse_rounding_unit(
 
 /// Parses the rounding of interest or tax: either a mode, or an object with a mode, a unit and the step at
 /// which to round.
-fn rounding(
+fn parse_rounding(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
@@ -304,21 +309,21 @@ fn parse_interest_bearing_unit(
         Json::Boolean(false) => Ok(None),
         Json::Boolean(true) => Ok(Money::parse("1", currency.decimals())),
         Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            money(json, path, currency).map(Some)
+            parse_money(json, path, currency).map(Some)
         }
     }
 }
 
 /// Parses the overdraft rate and the part of a negative balance that it applies to.
-fn overdraft(
+fn parse_overdraft(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
 ) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
     let fields = ObjectFields::of(json, path, &["annual_rate", "free", "charged"])?;
     let overdraft = Overdraft {
-        annual_rate: fields.required("annual_rate", annual_rate)?,
-        free: fields.optional("free", |json, path| money(json, path, currency))?.unwrap_or(Money::ZERO),
+        annual_rate: fields.required("annual_rate", parse_annual_rate)?,
+        free: fields.optional("free", |json, path| parse_money(json, path, currency))?.unwrap_or(Money::ZERO),
     };
     let charged = fields.optional("charged", charged_overdraft)?;
     Ok((overdraft, charged.unwrap_or(ChargedOverdraft::BeyondFree)))
@@ -331,7 +336,7 @@ fn parse_introductory_rates(
     currency: Currency,
 ) -> Result<IntroductoryRates, FieldError> {
     let fields = ObjectFields::of(json, path, &["months", "annual_rate", "tiers"])?;
-    let tiers = rates(&fields, currency)?;
+    let tiers = parse_rates(&fields, currency)?;
     Ok(IntroductoryRates {
         months: fields.required("months", integer)?,
         tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
@@ -339,21 +344,21 @@ fn parse_introductory_rates(
 }
 
 /// Parses one withholding tax or a list of them. Each tax is rounded separately.
-fn withholdings(
+fn parse_withholdings(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
     fallback: InterestRounding,
 ) -> Result<Vec<Withholding>, FieldError> {
     if !matches!(json, Json::List(_)) {
-        return Ok(vec![withholding(json, path, currency, fallback)?]);
+        return Ok(vec![parse_withholding(json, path, currency, fallback)?]);
     }
-    parse_each(json, path, |json, path| withholding(json, path, currency, fallback))
+    parse_each(json, path, |json, path| parse_withholding(json, path, currency, fallback))
 }
 
 /// Parses a withholding tax. It is rounded like interest unless it specifies its own rounding: a mode, or a
 /// mode and a unit.
-fn withholding(
+fn parse_withholding(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
@@ -361,13 +366,13 @@ fn withholding(
 ) -> Result<Withholding, FieldError> {
     let fields = ObjectFields::of(json, path, &["percent", "rounding"])?;
     let specified =
-        fields.optional("rounding", |json, path| rounding(json, path, currency, fallback.mode))?;
+        fields.optional("rounding", |json, path| parse_rounding(json, path, currency, fallback.mode))?;
     let (mode, to) =
         specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
     Ok(Withholding { percent: fields.required("percent", percent)?, mode, to })
 }
 
-fn term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
+fn parse_term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
     let fields = ObjectFields::of(json, path, &["months", "matures_on"])?;
     match (fields.optional("months", integer)?, fields.optional("matures_on", day)?) {
         (Some(months), None) => Ok(Term::Months(months)),
@@ -385,7 +390,7 @@ fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HeldR
         let fields = ObjectFields::of(json, path, &["months", "annual_rate"])?;
         Ok(HeldRate {
             months: fields.required("months", integer)?,
-            annual_rate: fields.required("annual_rate", annual_rate)?,
+            annual_rate: fields.required("annual_rate", parse_annual_rate)?,
         })
     })
 }
@@ -401,18 +406,18 @@ fn parse_early_withdrawal(
     held_rates.sort_by_key(|held| held.months);
     let early = Early {
         way: fields.required("way", early_way)?,
-        annual_rate: fields.optional("annual_rate", annual_rate)?,
-        less: fields.optional("less", annual_rate)?.unwrap_or(AnnualRate::ZERO),
+        annual_rate: fields.optional("annual_rate", parse_annual_rate)?,
+        less: fields.optional("less", parse_annual_rate)?.unwrap_or(AnnualRate::ZERO),
         days: fields.optional("days", integer)?.unwrap_or(0),
-        part: fields.optional("part", |json, path| money(json, path, currency))?,
+        part: fields.optional("part", |json, path| parse_money(json, path, currency))?,
     };
     Ok((early, held_rates))
 }
 
-fn after_maturity(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
+fn parse_after_maturity(json: &Json, path: &FieldPath) -> Result<AfterMaturity, FieldError> {
     let fields = ObjectFields::of(json, path, &["annual_rate", "on"])?;
     Ok(AfterMaturity {
-        annual_rate: fields.required("annual_rate", annual_rate)?,
+        annual_rate: fields.required("annual_rate", parse_annual_rate)?,
         on: fields.optional("on", matured_on)?.unwrap_or(MaturedOn::Deposit),
     })
 }

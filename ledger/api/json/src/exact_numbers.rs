@@ -11,14 +11,14 @@ pub fn may_exceed_f64(field: &str) -> bool {
     field == "user_data_64" || field.starts_with("timestamp") || field.ends_with("_at")
 }
 
-/// Rewrites these numbers in a response as strings and leaves the rest unchanged. Accepts one document, or
-/// several with one per line.
+/// Rewrites the integers in a response that may exceed the precision of an `f64` as strings, and leaves the
+/// rest unchanged. Accepts one document, or several with one per line.
 pub fn quote_large_numbers(response: &str) -> String {
     let mut out = String::with_capacity(response.len() + response.len() / 16);
     let mut rest = response;
     // Jump from string to string, since the bytes between them are not text.
     while let Some(start) = rest.find('"') {
-        let length = string_length(&rest[start + 1..]);
+        let length = leading_string_literal_length(&rest[start + 1..]);
         let (head, tail) = rest.split_at((start + length + 2).min(rest.len()));
         out.push_str(head);
         rest = tail;
@@ -36,7 +36,7 @@ pub fn quote_large_numbers(response: &str) -> String {
 }
 
 /// Returns the number of bytes before a string's closing quote.
-fn string_length(text: &str) -> usize {
+fn leading_string_literal_length(text: &str) -> usize {
     let mut is_escaped = false;
     let end = text.bytes().position(|byte| {
         let ends = byte == b'"' && !is_escaped;

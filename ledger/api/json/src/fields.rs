@@ -134,11 +134,11 @@ pub fn parse_minor_units(json: &Json, path: &FieldPath) -> Result<u128, FieldErr
 pub fn id(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
     let digits = number_text(json, path)?;
     if let Some(hex) = digits.strip_prefix("0x") {
-        return hexadecimal(hex)
+        return parse_hex_digits(hex)
             .ok_or_else(|| path.error("0x must be followed by 1 to 32 hexadecimal digits"));
     }
     if let Some(hex) = uuid_digits(digits) {
-        return hexadecimal(&hex).ok_or_else(|| path.error("is not a UUID"));
+        return parse_hex_digits(&hex).ok_or_else(|| path.error("is not a UUID"));
     }
     parse_decimal_integer(digits, path, u128::MAX)
 }
@@ -253,7 +253,7 @@ fn parse_decimal_integer(digits: &str, path: &FieldPath, max: u128) -> Result<u1
     }
 }
 
-fn hexadecimal(digits: &str) -> Option<u128> {
+fn parse_hex_digits(digits: &str) -> Option<u128> {
     let is_valid = (1..=32).contains(&digits.len()) && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     if is_valid { u128::from_str_radix(digits, 16).ok() } else { None }
 }

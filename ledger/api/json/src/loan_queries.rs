@@ -2,7 +2,7 @@
 
 use crate::line::Field;
 use crate::loan_reply::{ComponentAmounts, LoanResponse};
-use crate::loans::{reschedule, write_reschedule};
+use crate::loans::{parse_reschedule, write_reschedule};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::responses::{MinorUnits, ToResponse as _, responses};
 use crate::terms::{ObjectFields, day};
@@ -145,7 +145,7 @@ impl ReportRequest for ReschedulePreviewRequest {
         Ok(Self {
             loan_id: fields.required("loan_id", id)?,
             effective_on: fields.optional("effective_on", day)?,
-            change: reschedule(&fields)?,
+            change: parse_reschedule(&fields)?,
         })
     }
 

@@ -97,7 +97,7 @@ responses! {
         region: u32 = loan.facts.region,
         first_time_borrower: bool = loan.facts.is_first_time_borrower,
         collateral: String as id = loan.facts.collateral.to_string(),
-        instalments: Vec<InstalmentView> = instalments(&loan.rows),
+        instalments: Vec<InstalmentView> = instalment_views(&loan.rows),
         // A cluster running the first release returns none of the following fields.
         rate: Option<String> as decimal [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
         rate_per: Option<String> as RatePer [skip_serializing_if = "Option::is_none"] = Some(rate_period_name(loan.rate.basis).to_owned()),
@@ -144,17 +144,17 @@ responses! {
         days_past_due: u32 = loan.standing.days_past_due,
         class: String as LoanClass = loan.standing.class.name().to_owned(),
         /// The due date of the first unpaid instalment due today or later.
-        next_due_on: Option<String> as date = next_due(loan).map(|row| row.due_on.to_string()),
-        next_due: Option<MinorUnits> = next_due(loan).map(|row| row.outstanding().total().to_response()),
+        next_due_on: Option<String> as date = next_unpaid_row(loan).map(|row| row.due_on.to_string()),
+        next_due: Option<MinorUnits> = next_unpaid_row(loan).map(|row| row.outstanding().total().to_response()),
     }
 }
 
 /// Returns the first unpaid instalment due today or later.
-fn next_due(loan: &LoanView) -> Option<&Row> {
+fn next_unpaid_row(loan: &LoanView) -> Option<&Row> {
     loan.rows.iter().find(|row| row.due_on >= loan.as_of && row.outstanding().total() > Money::ZERO)
 }
 
-fn instalments(rows: &[Row]) -> Vec<InstalmentView> {
+fn instalment_views(rows: &[Row]) -> Vec<InstalmentView> {
     rows.iter().zip(1..).map(|(row, n)| InstalmentView { n, ..row.to_response() }).collect()
 }
 

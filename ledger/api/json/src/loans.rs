@@ -2,7 +2,9 @@
 //! A line is either a single event or has several in `events`.
 
 use crate::line::{Field, events};
-use crate::terms::{ObjectFields, PRODUCT_TERM_FIELDS, booking_date, day, percent, period, specified_terms};
+use crate::terms::{
+    ObjectFields, PRODUCT_TERM_FIELDS, booking_date, day, parse_period, percent, specified_terms,
+};
 use crate::write::{append, write_date};
 use crate::{FieldError, FieldPath, Json, boolean, id, integer, parse_minor_units, text};
 use fen_book::loan::allocation::InAdvance;
@@ -35,13 +37,13 @@ pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEv
     events(json, fields, EVENTS_MAX, |json, path| {
         // An event has an `op` field only when it is the line itself.
         let known = if matches!(path, FieldPath::Root) { &known[..] } else { &known[1..] };
-        loan_event(op, &ObjectFields::of(json, path, known)?)
+        parse_loan_event(op, &ObjectFields::of(json, path, known)?)
     })
 }
 
 const NOT_A_LOAN_EVENT: &str = "is not a loan event";
 
-fn loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEvent, FieldError> {
+fn parse_loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEvent, FieldError> {
     Ok(LoanEvent {
         id: fields.optional("id", id)?.unwrap_or_default(),
         loan_id: fields.optional("loan_id", id)?,
@@ -54,7 +56,7 @@ fn loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEvent, Fi
 fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction, FieldError> {
     let account_id = fields.optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
     let read: fn(&Json, &FieldPath) -> Result<u128, FieldError> =
-        if op == WriteOperation::Repay { money_or_due } else { parse_minor_units };
+        if op == WriteOperation::Repay { parse_money_or_due } else { parse_minor_units };
     let amount = fields.optional("amount", read)?.map(Amount::new).unwrap_or_default();
     let event_id = fields.optional("event_id", id)?.unwrap_or_default();
     Ok(match op {
@@ -71,7 +73,7 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
         },
         WriteOperation::Prepay => LoanAction::Prepay { account_id, amount },
         WriteOperation::Charge => LoanAction::Charge {
-            kind: fields.required("kind", charge_kind)?,
+            kind: fields.required("kind", parse_charge_kind)?,
             amount,
             due_on: match fields.optional("due_on", day)? {
                 Some(due_on) => business_date(due_on),
@@ -80,12 +82,12 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
         },
         WriteOperation::Waive => LoanAction::Waive {
             event_id,
-            forgive: fields.optional("kind", charge_kind)?.map(|kind| (kind, amount)),
+            forgive: fields.optional("kind", parse_charge_kind)?.map(|kind| (kind, amount)),
         },
         WriteOperation::Reverse => LoanAction::Reverse { event_id },
         WriteOperation::Chargeback => LoanAction::Chargeback { account_id, amount },
         WriteOperation::Refund => LoanAction::Refund { account_id, amount },
-        WriteOperation::Reschedule => LoanAction::Reschedule(reschedule(fields)?),
+        WriteOperation::Reschedule => LoanAction::Reschedule(parse_reschedule(fields)?),
         WriteOperation::ChargeOff => LoanAction::ChargeOff,
         WriteOperation::WriteOff => LoanAction::WriteOff,
         WriteOperation::Recover => LoanAction::Recover { account_id, amount },
@@ -97,7 +99,7 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
             }
         }
         WriteOperation::WaiveDebt => {
-            LoanAction::WaiveDebt { kind: fields.required("kind", debt_kind)?, amount }
+            LoanAction::WaiveDebt { kind: fields.required("kind", parse_debt_kind)?, amount }
         }
         // An omitted amount must not forgive the whole loan.
         WriteOperation::SettleLoan => LoanAction::Settle {
@@ -109,7 +111,7 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
 }
 
 /// Parses an amount, or `"due"` for the amount currently due.
-fn money_or_due(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
+fn parse_money_or_due(json: &Json, path: &FieldPath) -> Result<u128, FieldError> {
     let is_due = matches!(json, Json::Text(text) if text == "due");
     if is_due { Ok(DUE.get()) } else { parse_minor_units(json, path) }
 }
@@ -135,7 +137,7 @@ fn parse_loan_opening(
     })
 }
 
-pub(crate) fn reschedule(fields: &ObjectFields) -> Result<Reschedule, FieldError> {
+pub(crate) fn parse_reschedule(fields: &ObjectFields) -> Result<Reschedule, FieldError> {
     let shift = match (fields.optional("from", day)?, fields.optional("to", day)?) {
         (Some(from), Some(to)) => Some((business_date(from), business_date(to))),
         (None, None) => None,
@@ -147,7 +149,7 @@ pub(crate) fn reschedule(fields: &ObjectFields) -> Result<Reschedule, FieldError
         rate: fields.optional("rate", percent)?,
         periods: fields.optional("periods", integer)?,
         first_due_on: fields.optional("first_due_on", day)?.map(business_date),
-        period: fields.optional("period", period)?,
+        period: fields.optional("period", parse_period)?,
         is_reamortisation: fields.optional("reamortise", boolean)?.unwrap_or_default(),
     })
 }
@@ -158,7 +160,7 @@ pub fn parse_advance_allocation(json: &Json, path: &FieldPath) -> Result<InAdvan
         .ok_or_else(|| path.error("must be one of next_instalments, last_instalments, spread"))
 }
 
-fn charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldError> {
+fn parse_charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldError> {
     match text(json, path)? {
         "fee" => Ok(ChargeKind::Fee),
         "penalty" => Ok(ChargeKind::Penalty),
@@ -166,7 +168,7 @@ fn charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldError> 
     }
 }
 
-fn debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
+fn parse_debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
     let name = text(json, path)?;
     let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == name);
     kind.ok_or_else(|| path.error("must be interest or principal"))

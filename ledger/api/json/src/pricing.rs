@@ -7,10 +7,10 @@ use fen_terms::Rate;
 use serde_json::{Value, json};
 
 /// Parses the pricing rules among a product's fields.
-pub(crate) fn pricing(fields: &ObjectFields) -> Result<ProductPricingRules, FieldError> {
+pub(crate) fn parse_pricing(fields: &ObjectFields) -> Result<ProductPricingRules, FieldError> {
     Ok(ProductPricingRules {
         floating: fields.optional("floating", parse_floating_rate)?,
-        repricing: fields.optional("repricing", repricing)?,
+        repricing: fields.optional("repricing", parse_repricing)?,
         amortises_fee: fields.optional("amortise_disbursement_fee", boolean)?.unwrap_or_default(),
     })
 }
@@ -24,7 +24,7 @@ fn parse_floating_rate(json: &Json, path: &FieldPath) -> Result<FloatingRate, Fi
     })
 }
 
-fn repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldError> {
+fn parse_repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldError> {
     let fields = ObjectFields::of(json, path, &["annual_rate", "daily_rate", "from"])?;
     let rate = match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Rate::annual(annual),
@@ -36,7 +36,7 @@ fn repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldError> {
 }
 
 /// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.
-pub(crate) fn pricing_rules(pricing: &ProductPricingRules) -> [(&'static str, Option<Value>); 3] {
+pub(crate) fn pricing_rule_fields(pricing: &ProductPricingRules) -> [(&'static str, Option<Value>); 3] {
     let floating = pricing.floating.map(|FloatingRate { reference, from, margin }| {
         let mut value = json!({"reference": reference.to_string(), "from": from.to_string()});
         if let Some(margin) = margin {

@@ -103,11 +103,11 @@ pub fn terms(product: &Product) -> Vec<ProductTerm> {
             let source = if value == default { TermSource::Default } else { TermSource::Product };
             value.map(|value| ProductTerm { name, value: Some(value), source })
         });
-    schedule_terms(&product.terms).into_iter().chain(rule_terms).collect()
+    list_schedule_terms(&product.terms).into_iter().chain(rule_terms).collect()
 }
 
 /// Returns the schedule terms, which a product either specifies or leaves to each loan.
-fn schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
+fn list_schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
     let rate = terms.rate.map(|rate| (rate.basis.name(), json!(rate.percent.to_string())));
     let (rate_name, rate) = rate.map_or((RateBasis::Annual.name(), None), |(name, rate)| (name, Some(rate)));
     let text = |name: Option<&str>| name.map(Value::from);
@@ -122,8 +122,8 @@ fn schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
         ("interest", text(terms.interest.map(InterestMethod::name)), Some(json!("declining"))),
         ("interest_accrual", text(terms.accrual.map(Accrual::name)), Some(json!("daily"))),
         ("day_count", text(terms.day_count.map(DayCount::name)), Some(json!("act/365"))),
-        ("rounding", terms.rounding.map(rounding), Some(rounding(Rounding::BANKERS))),
-        ("down_payment_percent", terms.down_payment.map(percent), None),
+        ("rounding", terms.rounding.map(rounding_json), Some(rounding_json(Rounding::BANKERS))),
+        ("down_payment_percent", terms.down_payment.map(percent_json), None),
         ("flat_base", text(terms.flat_base.map(FlatBase::name)), Some(json!("financed"))),
         (
             "grace",
@@ -159,34 +159,34 @@ fn product_rule_fields(product: &Product) -> Vec<(&'static str, Option<Value>)> 
         ("amount_max", product.amount.max.map(minor_units_json)),
         ("periods_min", count(product.periods.min)),
         ("periods_max", count(product.periods.max)),
-        ("rate_min", product.rate.min.map(percent)),
-        ("rate_max", product.rate.max.map(percent)),
+        ("rate_min", product.rate.min.map(percent_json)),
+        ("rate_max", product.rate.max.map(percent_json)),
         ("rate_per", product.rate_per.map(|basis| json!(rate_period_name(basis)))),
-        ("allocation", Some(allocation(&product.allocation))),
+        ("allocation", Some(allocation_json(&product.allocation))),
         ("in_advance", Some(json!(product.in_advance.name()))),
         ("prepayment", Some(json!(product.prepayment.name()))),
         ("interest_on", Some(json!(product.interest_on.name()))),
-        settlement_day(product.settlement_day),
+        settlement_day_field(product.settlement_day),
         ("down_payment_from", Some(json!(product.down_payment_from.name()))),
-        ("penalty_multiple", Some(percent(product.penalty_multiple.unwrap_or(Percent::ZERO)))),
+        ("penalty_multiple", Some(percent_json(product.penalty_multiple.unwrap_or(Percent::ZERO)))),
         ("auto_debit", Some(json!(product.collects))),
         ("partial_collection", Some(json!(!product.collects_in_full))),
         ("fees", fees_json(&product.fees)),
-        ("holidays", product.holidays.as_deref().map(holidays)),
+        ("holidays", product.holidays.as_deref().map(holidays_json)),
         ("draws_max", count(product.draws_max)),
         ("line", Some(json!(product.line.name()))),
         ("write_off_after_days", count(product.write_off_days)),
         ("stopped", Some(json!(product.is_stopped))),
-        ("limits", limits(&product.limits)),
+        ("limits", limits_json(&product.limits)),
         ("watch", Some(watch_period_json(product.watch.unwrap_or_default()))),
     ];
-    rules.extend(classification_rules(&product.classes));
+    rules.extend(classification_rule_fields(&product.classes));
     rules.extend(third_party_rules(product));
-    rules.extend(crate::pricing::pricing_rules(&product.pricing));
+    rules.extend(crate::pricing::pricing_rule_fields(&product.pricing));
     rules
 }
 
-fn settlement_day(day: SettlementDay) -> (&'static str, Option<Value>) {
+fn settlement_day_field(day: SettlementDay) -> (&'static str, Option<Value>) {
     match day {
         SettlementDay::Free => ("settlement_day_bears_interest", Some(json!(false))),
         SettlementDay::BearsInterest => ("settlement_day_bears_interest", Some(json!(true))),
@@ -194,7 +194,7 @@ fn settlement_day(day: SettlementDay) -> (&'static str, Option<Value>) {
     }
 }
 
-fn classification_rules(classes: &Classes) -> [(&'static str, Option<Value>); 3] {
+fn classification_rule_fields(classes: &Classes) -> [(&'static str, Option<Value>); 3] {
     let Classes { more_days_than, stage_days, non_accrual_days, provision } = classes;
     let class_thresholds = Class::ALL.iter().skip(1).zip(more_days_than);
     let mut thresholds: Map<String, Value> =
@@ -202,7 +202,7 @@ fn classification_rules(classes: &Classes) -> [(&'static str, Option<Value>); 3]
     thresholds.insert("non_accrual".to_owned(), json!(non_accrual_days));
     let provisions = Class::ALL.iter().zip(provision);
     let provisions: Map<String, Value> =
-        provisions.map(|(class, rate)| (class.name().to_owned(), percent(*rate))).collect();
+        provisions.map(|(class, rate)| (class.name().to_owned(), percent_json(*rate))).collect();
     [
         ("classification", Some(Value::Object(thresholds))),
         ("stages", Some(json!({"stage_2": stage_days[0], "stage_3": stage_days[1]}))),
@@ -213,20 +213,20 @@ fn classification_rules(classes: &Classes) -> [(&'static str, Option<Value>); 3]
 /// Returns the rules for funders, subsidy and compensation. An unset rule is `None`.
 fn third_party_rules(product: &Product) -> [(&'static str, Option<Value>); 3] {
     let funders: Vec<Value> = (product.funders.iter())
-        .map(|funder| json!({"id": funder.id.to_string(), "share": percent(funder.share)}))
+        .map(|funder| json!({"id": funder.id.to_string(), "share": percent_json(funder.share)}))
         .collect();
     let subsidy = product.subsidy.map(|subsidy| {
         object_of_present([
             ("party", Some(json!(subsidy.party.to_string()))),
-            ("points", Some(percent(subsidy.points))),
-            ("share_max", Some(percent(subsidy.share_max))),
+            ("points", Some(percent_json(subsidy.points))),
+            ("share_max", Some(percent_json(subsidy.share_max))),
             ("per_borrower", subsidy.borrower_max.map(minor_units_json)),
         ])
     });
     let compensation = product.compensation.map(|compensation| {
         object_of_present([
             ("party", Some(json!(compensation.party.to_string()))),
-            ("share", Some(percent(compensation.share))),
+            ("share", Some(percent_json(compensation.share))),
             ("per_loan", compensation.loan_max.map(minor_units_json)),
         ])
     });
@@ -241,7 +241,7 @@ fn watch_period_json(watch: Watch) -> Value {
     json!({"months": watch.months, "class": watch.class.name(), "stage": watch.stage})
 }
 
-fn limits(limits: &Limits) -> Option<Value> {
+fn limits_json(limits: &Limits) -> Option<Value> {
     let regions = (!limits.regions.is_empty()).then(|| json!(limits.regions));
     let fields = object_of_present([
         ("borrowers", limits.borrowers.map(Value::from)),
@@ -254,12 +254,11 @@ fn limits(limits: &Limits) -> Option<Value> {
 }
 
 fn fees_json(fees: &Fees) -> Option<Value> {
-    let rule =
-        |rule: FeeRule| json!({"amount": minor_units_json(rule.amount), "percent": percent(rule.percent)});
+    let rule = |rule: FeeRule| json!({"amount": minor_units_json(rule.amount), "percent": percent_json(rule.percent)});
     let late = fees.late.map(|late| {
         json!({
             "amount": minor_units_json(late.rule.amount),
-            "percent": percent(late.rule.percent),
+            "percent": percent_json(late.rule.percent),
             "after_days": late.after_days
         })
     });
@@ -271,19 +270,19 @@ fn fees_json(fees: &Fees) -> Option<Value> {
     (*fees != Fees::default()).then(|| object_of_present(fields))
 }
 
-fn holidays(table: &Holidays) -> Value {
+fn holidays_json(table: &Holidays) -> Value {
     let weekend = WEEKDAYS.iter().filter(|(day, _)| table.weekend.contains(day)).map(|(_, name)| *name);
     let days = |days: &[fen_terms::Day]| days.iter().map(ToString::to_string).collect::<Vec<_>>();
     json!({"roll": table.roll.name(), "weekend": weekend.collect::<Vec<_>>(), "days": days(&table.days_off),
         "working_days": days(&table.working_days)})
 }
 
-fn allocation(allocation: &Allocation) -> Value {
+fn allocation_json(allocation: &Allocation) -> Value {
     let order: Vec<&str> = allocation.order().iter().map(|target| target.name()).collect();
     json!({"order": order, "direction": allocation.direction.name()})
 }
 
-fn rounding(rounding: Rounding) -> Value {
+fn rounding_json(rounding: Rounding) -> Value {
     object_of_present([
         ("mode", Some(json!(rounding.mode.name()))),
         ("to", Some(json!(rounding.to.get().to_string()))),
@@ -291,7 +290,7 @@ fn rounding(rounding: Rounding) -> Value {
     ])
 }
 
-fn percent(percent: Percent) -> Value {
+fn percent_json(percent: Percent) -> Value {
     json!(percent.to_string())
 }
 

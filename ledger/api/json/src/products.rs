@@ -4,7 +4,7 @@ use super::loans::parse_advance_allocation;
 use crate::fields::parse_each;
 use crate::line::{Field, events};
 use crate::terms::{
-    ObjectFields, PRODUCT_TERM_FIELDS, choices, day, days, parse_minor_units, percent, specified_terms,
+    ObjectFields, PRODUCT_TERM_FIELDS, choices, day, parse_days, parse_minor_units, percent, specified_terms,
 };
 use crate::{FieldError, FieldPath, Json, boolean, id, integer, text};
 use fen_book::LedgerCode;
@@ -74,7 +74,7 @@ fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
     let ledger = fields.optional("ledger", integer)?.unwrap_or_default();
     let currency = Currency::from_number(ledger);
     let band = |min: &str, max: &str| {
-        Ok(Band { min: amount(&fields, min, currency)?, max: amount(&fields, max, currency)? })
+        Ok(Band { min: parse_amount(&fields, min, currency)?, max: parse_amount(&fields, max, currency)? })
     };
     Ok(Product {
         id: fields.optional("id", id)?.unwrap_or_default(),
@@ -87,25 +87,27 @@ fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
         },
         rate: Band { min: fields.optional("rate_min", percent)?, max: fields.optional("rate_max", percent)? },
         rate_per: fields.optional("rate_per", read_rate_per)?,
-        allocation: fields.optional("allocation", allocation)?.unwrap_or_default(),
+        allocation: fields.optional("allocation", parse_allocation)?.unwrap_or_default(),
         in_advance: fields.optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
         prepayment: fields.optional("prepayment", prepayment)?.unwrap_or_default(),
         interest_on: fields.optional("interest_on", parse_interest_basis)?.unwrap_or_default(),
-        settlement_day: settlement_day(&fields)?,
-        down_payment_from: fields.optional("down_payment_from", down_payment_from)?.unwrap_or_default(),
+        settlement_day: parse_settlement_day(&fields)?,
+        down_payment_from: fields.optional("down_payment_from", parse_down_payment_from)?.unwrap_or_default(),
         penalty_multiple: fields
             .optional("penalty_multiple", percent)?
             .map_or(DEFAULT_PENALTY_MULTIPLE, Some),
         collects: fields.optional("auto_debit", boolean)?.unwrap_or_default(),
         collects_in_full: !fields.optional("partial_collection", boolean)?.unwrap_or(true),
         classes: parse_classification_rules(&fields)?,
-        limits: fields.optional("limits", |json, path| limits(json, path, currency))?.unwrap_or_default(),
-        funders: fields.optional("funders", funders)?.unwrap_or_default(),
+        limits: fields
+            .optional("limits", |json, path| parse_limits(json, path, currency))?
+            .unwrap_or_default(),
+        funders: fields.optional("funders", parse_funders)?.unwrap_or_default(),
         is_stopped: fields.optional("stopped", boolean)?.unwrap_or_default(),
-        fees: fields.optional("fees", |json, path| fees(json, path, currency))?.unwrap_or_default(),
-        holidays: fields.optional("holidays", holidays)?.map(Arc::new),
+        fees: fields.optional("fees", |json, path| parse_fees(json, path, currency))?.unwrap_or_default(),
+        holidays: fields.optional("holidays", parse_holidays)?.map(Arc::new),
         draws_max: fields.optional("draws_max", integer)?,
-        line: fields.optional("line", line_kind)?.unwrap_or_default(),
+        line: fields.optional("line", parse_line_kind)?.unwrap_or_default(),
         write_off_days: fields.optional("write_off_after_days", integer)?,
         subsidy: fields.optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
         compensation: fields
@@ -113,7 +115,7 @@ fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
         // An explicit default is normalised to `None`, so that a product returned term by term parses to the
         // same product.
         watch: fields.optional("watch", parse_watch_period)?.filter(|watch| *watch != Watch::default()),
-        pricing: crate::pricing::pricing(&fields)?,
+        pricing: crate::pricing::parse_pricing(&fields)?,
     })
 }
 
@@ -139,7 +141,7 @@ fn parse_watch_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError
 }
 
 /// Parses the day up to which interest accrues on a loan that is settled early.
-fn settlement_day(fields: &ObjectFields) -> Result<SettlementDay, FieldError> {
+fn parse_settlement_day(fields: &ObjectFields) -> Result<SettlementDay, FieldError> {
     let accrues_interest = fields.optional("settlement_day_bears_interest", boolean)?.unwrap_or_default();
     let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
     let accrues_until =
@@ -166,15 +168,15 @@ fn read_rate_per(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError>
     known.ok_or_else(|| path.error("must be year or day"))
 }
 
-fn down_payment_from(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
+fn parse_down_payment_from(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
     DownPaymentFrom::from_name(text(json, path)?).ok_or_else(|| path.error("must be repayment or draw"))
 }
 
 /// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
-fn fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Fees, FieldError> {
+fn parse_fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Fees, FieldError> {
     let fields = ObjectFields::of(json, path, &["disbursement", "instalment", "late"])?;
     let simple_fee = |json: &Json, path: &FieldPath| {
-        fee_rule(&ObjectFields::of(json, path, &["amount", "percent"])?, currency)
+        parse_fee_rule(&ObjectFields::of(json, path, &["amount", "percent"])?, currency)
     };
     Ok(Fees {
         disbursement: fields.optional("disbursement", simple_fee)?,
@@ -182,19 +184,19 @@ fn fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Fee
         late: fields.optional("late", |json, path| {
             let fields = ObjectFields::of(json, path, &["amount", "percent", "after_days"])?;
             let after_days = fields.optional("after_days", integer)?.unwrap_or(1);
-            Ok(LateFee { rule: fee_rule(&fields, currency)?, after_days })
+            Ok(LateFee { rule: parse_fee_rule(&fields, currency)?, after_days })
         })?,
     })
 }
 
-fn fee_rule(fields: &ObjectFields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
+fn parse_fee_rule(fields: &ObjectFields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
     Ok(FeeRule {
-        amount: amount(fields, "amount", currency)?.unwrap_or_default(),
+        amount: parse_amount(fields, "amount", currency)?.unwrap_or_default(),
         percent: fields.optional("percent", percent)?.unwrap_or(Percent::ZERO),
     })
 }
 
-fn holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
+fn parse_holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
     let fields = ObjectFields::of(json, path, &["roll", "weekend", "days", "working_days"])?;
     let weekday = |json: &Json, path: &FieldPath| {
         let name = text(json, path)?;
@@ -206,12 +208,12 @@ fn holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
         weekend: fields
             .optional("weekend", |json, path| parse_each(json, path, weekday))?
             .unwrap_or_default(),
-        days_off: fields.optional("days", days)?.unwrap_or_default(),
-        working_days: fields.optional("working_days", days)?.unwrap_or_default(),
+        days_off: fields.optional("days", parse_days)?.unwrap_or_default(),
+        working_days: fields.optional("working_days", parse_days)?.unwrap_or_default(),
     })
 }
 
-fn line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
+fn parse_line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
     LineKind::from_name(text(json, path)?).ok_or_else(|| path.error("must be revolving or closed_end"))
 }
 
@@ -227,7 +229,7 @@ fn parse_interest_subsidy(
         party: fields.required("party", id)?,
         points: fields.required("points", percent)?,
         share_max: fields.required("share_max", percent)?,
-        borrower_max: amount(&fields, "per_borrower", currency)?,
+        borrower_max: parse_amount(&fields, "per_borrower", currency)?,
     })
 }
 
@@ -241,12 +243,12 @@ fn parse_loss_compensation(
     Ok(Compensation {
         party: fields.required("party", id)?,
         share: fields.required("share", percent)?,
-        loan_max: amount(&fields, "per_loan", currency)?,
+        loan_max: parse_amount(&fields, "per_loan", currency)?,
     })
 }
 
 /// Parses an optional amount, up to the maximum for loans. It is in minor units unless it has a decimal point.
-fn amount(
+fn parse_amount(
     fields: &ObjectFields,
     name: &str,
     currency: Option<Currency>,
@@ -258,7 +260,7 @@ fn amount(
     })
 }
 
-fn allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldError> {
+fn parse_allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldError> {
     let fields = ObjectFields::of(json, path, &["order", "direction"])?;
     let direction = fields.optional("direction", parse_allocation_direction)?.unwrap_or_default();
     let Some(order) = fields.optional("order", parse_allocation_targets)? else {
@@ -330,7 +332,7 @@ fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldErr
     Ok(classes)
 }
 
-fn limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Limits, FieldError> {
+fn parse_limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Limits, FieldError> {
     let fields = ObjectFields::of(
         json,
         path,
@@ -338,8 +340,8 @@ fn limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<L
     )?;
     Ok(Limits {
         borrowers: fields.optional("borrowers", integer)?,
-        exposure: amount(&fields, "exposure", currency)?,
-        exposure_per_borrower: amount(&fields, "exposure_per_borrower", currency)?,
+        exposure: parse_amount(&fields, "exposure", currency)?,
+        exposure_per_borrower: parse_amount(&fields, "exposure_per_borrower", currency)?,
         regions: fields
             .optional("regions", |json, path| parse_each(json, path, integer))?
             .unwrap_or_default(),
@@ -347,7 +349,7 @@ fn limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<L
     })
 }
 
-fn funders(json: &Json, path: &FieldPath) -> Result<Vec<Funder>, FieldError> {
+fn parse_funders(json: &Json, path: &FieldPath) -> Result<Vec<Funder>, FieldError> {
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["id", "share"])?;
         Ok(Funder { id: fields.required("id", id)?, share: fields.required("share", percent)? })

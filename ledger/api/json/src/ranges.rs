@@ -19,7 +19,7 @@ macro_rules! impl_upper_bounded {
 }
 impl_upper_bounded!(u16, u32, u64, u128);
 
-fn range<T: PartialOrd + Copy>(
+fn parse_inclusive_range<T: PartialOrd + Copy>(
     text: &str,
     min: T,
     max: T,
@@ -39,7 +39,7 @@ fn range<T: PartialOrd + Copy>(
 /// # Errors
 /// Returns an error if a bound is not a valid id or the bounds are reversed.
 pub fn parse_id_range(text: &str) -> Result<Bounds<u128>, String> {
-    range(text, 0, u128::MAX, parse_id)
+    parse_inclusive_range(text, 0, u128::MAX, parse_id)
 }
 
 /// Parses a range of integers.
@@ -50,7 +50,7 @@ pub fn parse_integer_range<T>(text: &str) -> Result<Bounds<T>, String>
 where
     T: std::str::FromStr + UpperBounded + Default + PartialOrd + Copy,
 {
-    range(text, T::default(), T::UPPER_BOUND, |number| {
+    parse_inclusive_range(text, T::default(), T::UPPER_BOUND, |number| {
         number.parse().map_err(|_| format!("{number:?} is not a valid integer for this field"))
     })
 }

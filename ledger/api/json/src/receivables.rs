@@ -26,7 +26,7 @@ pub(crate) fn parse_receivable_command(
             due_on: fields.required("due_on", day)?,
             is_elsewhere: false,
             late: LateTerms {
-                penalty_rate: fields.optional("penalty_rate", penalty_rate)?.unwrap_or_default(),
+                penalty_rate: fields.optional("penalty_rate", parse_penalty_rate)?.unwrap_or_default(),
                 product_id: fields.optional("overdue_product_id", id)?.unwrap_or_default(),
             },
         };
@@ -58,7 +58,7 @@ pub(crate) fn parse_receivable_command(
 }
 
 /// Parses a penalty rate in percent per year and returns it in millionths.
-fn penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> {
+fn parse_penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> {
     let rate = percent(json, path)?;
     let millionths = u128::from(rate.numerator()) * 10_000;
     let quotient = millionths.checked_div(u128::from(rate.denominator()));
@@ -102,10 +102,13 @@ pub(crate) fn write_receivable(
             format_late_payment_fields(*late)
         ),
         ReceivableAction::Pass(assignment) => {
-            format!("\"op\":\"{op}\",{}", assignment_fields(id, debtor, assignment))
+            format!("\"op\":\"{op}\",{}", format_assignment_fields(id, debtor, assignment))
         }
         ReceivableAction::Sell { passing: assignment, price } => {
-            format!("\"op\":\"{op}\",{},\"price\":\"{price}\"", assignment_fields(id, debtor, assignment))
+            format!(
+                "\"op\":\"{op}\",{},\"price\":\"{price}\"",
+                format_assignment_fields(id, debtor, assignment)
+            )
         }
         ReceivableAction::Settle { id: payment, is_paid } => format!(
             "\"op\":\"settle_receivable\",\"id\":\"{payment}\",\"receivable_id\":\"{id}\",\"paid\":{is_paid}"
@@ -114,7 +117,7 @@ pub(crate) fn write_receivable(
     out.push_str(&fields);
 }
 
-fn assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) -> String {
+fn format_assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) -> String {
     let Passing { id, from, to, amount, with_recourse, .. } = assignment;
     format!(
         "\"id\":\"{id}\",\"receivable_id\":\"{receivable}\",\"debtor_account_id\":\"{debtor}\",\
@@ -143,7 +146,7 @@ responses! {
         on: String as date,
         recourse: bool = assignment.with_recourse,
         /// `done`, `under_way` or `failed`.
-        status: String as AssignmentStatus = status(assignment).to_owned(),
+        status: String as AssignmentStatus = assignment_status_name(assignment).to_owned(),
     }
 
     /// A receivable as of the business date.
@@ -167,7 +170,7 @@ responses! {
     }
 }
 
-fn status(assignment: &AssignmentView) -> &'static str {
+fn assignment_status_name(assignment: &AssignmentView) -> &'static str {
     match (assignment.is_under_way, assignment.has_failed) {
         (true, _) => "under_way",
         (false, true) => "failed",

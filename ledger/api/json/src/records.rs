@@ -42,7 +42,7 @@ pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<AccountEvent
         "ledger" => opening.account.ledger,
         "code" => opening.account.code,
         "flags" => opening.account.flags by |json, at| {
-            flags(json, at, AccountFlags::NONE, &AccountFlags::NAMES, AccountFlags::with)?
+            parse_flags(json, at, AccountFlags::NONE, &AccountFlags::NAMES, AccountFlags::with)?
         },
         "timestamp" => opening.account.timestamp,
         "limit" => opening.limit by |json, at| {
@@ -51,13 +51,13 @@ pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<AccountEvent
         },
         "opening_balance" => opening by |json, at| {
             is_plain = false;
-            opening_balance(json, at, opening)?
+            parse_opening_balance(json, at, opening)?
         },
     });
     Ok(if is_plain { AccountEvent::Plain(opening.account) } else { AccountEvent::Opening(opening) })
 }
 
-fn opening_balance(
+fn parse_opening_balance(
     json: &Json,
     path: &FieldPath,
     mut opening: AccountOpening,
@@ -93,7 +93,7 @@ pub fn transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
         "ledger" => transfer.ledger,
         "code" => transfer.code,
         "flags" => transfer.flags by |json, at| {
-            flags(json, at, TransferFlags::NONE, &TransferFlags::NAMES, TransferFlags::with)?
+            parse_flags(json, at, TransferFlags::NONE, &TransferFlags::NAMES, TransferFlags::with)?
         },
         "timestamp" => transfer.timestamp,
     });
@@ -115,7 +115,7 @@ pub fn chain_end(json: &Json, path: &FieldPath, flags: TransferFlags) -> Result<
 }
 
 /// Parses a list of flag names into a bit set. Duplicate names are allowed.
-fn flags<F: Copy>(
+fn parse_flags<F: Copy>(
     json: &Json,
     path: &FieldPath,
     none: F,

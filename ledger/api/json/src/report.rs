@@ -12,7 +12,7 @@ mod statement;
 
 pub use crate::report_request::{QueryParameter, ReportParameters};
 pub use portfolio::{PortfolioResponse, format_portfolio, portfolio_with_models};
-pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReport, report_query};
+pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReportQuery, report_query};
 pub use search::{
     AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, format_turnover,
     transfer_page,

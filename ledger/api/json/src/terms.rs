@@ -40,29 +40,32 @@ const LOAN_TERM_FIELDS: [&str; 20] = [
 /// Parses loan terms from an object. Also returns the currency of their amounts.
 pub fn parse_loan_terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
     let fields = ObjectFields::of(json, &FieldPath::Root, &LOAN_TERM_FIELDS)?;
-    let currency = fields.required("currency", currency)?;
+    let currency = fields.required("currency", parse_currency)?;
     let terms = Terms {
-        principal: fields.required("principal", |json, at| money(json, at, currency))?,
-        rate: rate(&fields)?,
+        principal: fields.required("principal", |json, at| parse_money(json, at, currency))?,
+        rate: parse_rate(&fields)?,
         timing: parse_instalment_timing(&fields)?,
         amortisation: fields.required("amortisation", amortisation)?,
         interest: fields.required("interest", interest)?,
         accrual: fields.required("interest_accrual", accrual)?,
         day_count: fields.required("day_count", day_count)?,
         disbursed_on: fields.required("disbursed_on", day)?,
-        rounding: fields
-            .required("rounding", |json, at| rounding(json, at, |json, at| money(json, at, currency)))?,
+        rounding: fields.required("rounding", |json, at| {
+            parse_rounding(json, at, |json, at| parse_money(json, at, currency))
+        })?,
         down_payment: fields.optional("down_payment_percent", percent)?,
         flat_base: fields.optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
         grace: fields.optional("grace", parse_grace_periods)?.unwrap_or_default(),
         disbursements: fields
             .optional("disbursements", |json, at| {
-                dated_amounts(json, at, currency, |on, amount| Draw { on, amount })
+                parse_dated_amounts(json, at, currency, |on, amount| Draw { on, amount })
             })?
             .unwrap_or_default(),
         later_draws: fields.optional("later_draws", later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
         fees: fields
-            .optional("fees", |json, at| dated_amounts(json, at, currency, |on, amount| Fee { on, amount }))?
+            .optional("fees", |json, at| {
+                parse_dated_amounts(json, at, currency, |on, amount| Fee { on, amount })
+            })?
             .unwrap_or_default(),
     };
     Ok((terms, currency))
@@ -93,19 +96,20 @@ pub fn specified_terms(
     fields: &ObjectFields,
     currency: Option<Currency>,
 ) -> Result<SpecifiedTerms, FieldError> {
-    let rate = if fields.has("annual_rate") || fields.has("daily_rate") { Some(rate(fields)?) } else { None };
+    let rate =
+        if fields.has("annual_rate") || fields.has("daily_rate") { Some(parse_rate(fields)?) } else { None };
     Ok(SpecifiedTerms {
         rate,
         periods: fields.optional("periods", integer)?,
-        period: fields.optional("period", period)?,
+        period: fields.optional("period", parse_period)?,
         first_due_on: fields.optional("first_due_on", day)?,
-        due_dates: fields.optional("due_dates", days)?,
+        due_dates: fields.optional("due_dates", parse_days)?,
         amortisation: fields.optional("amortisation", amortisation)?,
         interest: fields.optional("interest", interest)?,
         accrual: fields.optional("interest_accrual", accrual)?,
         day_count: fields.optional("day_count", day_count)?,
         rounding: fields.optional("rounding", |json, at| {
-            rounding(json, at, |json, at| parse_minor_units(json, at, currency))
+            parse_rounding(json, at, |json, at| parse_minor_units(json, at, currency))
         })?,
         down_payment: fields.optional("down_payment_percent", percent)?,
         flat_base: fields.optional("flat_base", flat_base)?,
@@ -120,8 +124,8 @@ pub(crate) fn parse_minor_units(
     currency: Option<Currency>,
 ) -> Result<Money, FieldError> {
     match (json, currency) {
-        (Json::Text(text), Some(currency)) if text.contains('.') => money(json, at, currency),
-        (Json::Number(digits), Some(currency)) if digits.contains('.') => money(json, at, currency),
+        (Json::Text(text), Some(currency)) if text.contains('.') => parse_money(json, at, currency),
+        (Json::Number(digits), Some(currency)) if digits.contains('.') => parse_money(json, at, currency),
         _ => integer(json, at).map(Money::new),
     }
 }
@@ -205,7 +209,7 @@ fn day_count(json: &Json, at: &FieldPath) -> Result<DayCount, FieldError> {
 }
 
 /// Returns the digits of a decimal value, given as either a string or a number.
-pub(crate) fn decimal_digits<'j>(
+pub(crate) fn parse_decimal_digits<'j>(
     json: &'j Json<'_>,
     at: &FieldPath,
     example: &str,
@@ -219,15 +223,15 @@ pub(crate) fn decimal_digits<'j>(
     }
 }
 
-pub(crate) fn currency(json: &Json, at: &FieldPath) -> Result<Currency, FieldError> {
+pub(crate) fn parse_currency(json: &Json, at: &FieldPath) -> Result<Currency, FieldError> {
     let code = text(json, at)?;
     Currency::from_code(code).ok_or_else(|| at.error(format!("'{code}' is not an ISO 4217 code such as CNY")))
 }
 
-pub(crate) fn money(json: &Json, at: &FieldPath, currency: Currency) -> Result<Money, FieldError> {
+pub(crate) fn parse_money(json: &Json, at: &FieldPath, currency: Currency) -> Result<Money, FieldError> {
     let decimals = currency.decimals();
     let example = format!("\"{}\"", Money::new(1_000_000).display(decimals));
-    let digits = decimal_digits(json, at, &example)?;
+    let digits = parse_decimal_digits(json, at, &example)?;
     Money::parse(digits, decimals).ok_or_else(|| {
         at.error(format!(
             "'{digits}' is not an amount of {currency}; write it like {example}, with at most \
@@ -238,7 +242,7 @@ pub(crate) fn money(json: &Json, at: &FieldPath, currency: Currency) -> Result<M
 
 /// Parses a percentage.
 pub fn percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
-    let digits = decimal_digits(json, at, "\"7.2\"")?;
+    let digits = parse_decimal_digits(json, at, "\"7.2\"")?;
     Percent::parse(digits).ok_or_else(|| {
         at.error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
     })
@@ -262,7 +266,7 @@ pub fn booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
     }
 }
 
-fn rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
+fn parse_rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
     match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Ok(Rate::annual(annual)),
         (None, Some(daily)) => Ok(Rate::daily(daily)),
@@ -274,8 +278,8 @@ fn rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
 }
 
 fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> {
-    let period = fields.optional("period", period)?;
-    let Some(due_dates) = fields.optional("due_dates", days)? else {
+    let period = fields.optional("period", parse_period)?;
+    let Some(due_dates) = fields.optional("due_dates", parse_days)? else {
         let periods = fields.required("periods", integer)?;
         let period = period.ok_or_else(|| fields.path.field("period").error("is missing"))?;
         return Ok(Timing::Regular { periods, period, first_due_on: fields.optional("first_due_on", day)? });
@@ -295,11 +299,11 @@ fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> 
     Ok(Timing::Dates { due_dates, period })
 }
 
-pub(crate) fn days(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
+pub(crate) fn parse_days(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
     parse_each(json, at, day)
 }
 
-pub(crate) fn period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> {
+pub(crate) fn parse_period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> {
     let fields = ObjectFields::of(json, at, &["unit", "every"])?;
     Ok(Period {
         unit: fields.required("unit", period_unit)?,
@@ -307,7 +311,7 @@ pub(crate) fn period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> 
     })
 }
 
-fn rounding(
+fn parse_rounding(
     json: &Json,
     at: &FieldPath,
     unit: impl Fn(&Json, &FieldPath) -> Result<Money, FieldError>,
@@ -331,7 +335,7 @@ fn parse_grace_periods(json: &Json, at: &FieldPath) -> Result<Grace, FieldError>
 }
 
 /// Parses a list of dated amounts.
-fn dated_amounts<T>(
+fn parse_dated_amounts<T>(
     json: &Json,
     at: &FieldPath,
     currency: Currency,
@@ -341,7 +345,7 @@ fn dated_amounts<T>(
         let fields = ObjectFields::of(json, at, &["on", "amount"])?;
         Ok(make(
             fields.required("on", day)?,
-            fields.required("amount", |json, at| money(json, at, currency))?,
+            fields.required("amount", |json, at| parse_money(json, at, currency))?,
         ))
     })
 }

@@ -10,12 +10,15 @@ use fen_json::collections::{
     CollectionCase, LoansDueSoonQuery, PortfolioQuality, PortfolioQuery, RollRates, VintageCurves, WorkList,
     WorkListQuery,
 };
-use fen_json::report::TypedReport;
+use fen_json::report::TypedReportQuery;
 use fen_json::responses::Date;
 use fen_terms::Day;
 
 /// Runs a query that has exactly one result.
-fn run_single_report<Q: TypedReport>(books: &dyn Connection, query: Q) -> Result<Q::Output, ConnectionError> {
+fn run_single_report<Q: TypedReportQuery>(
+    books: &dyn Connection,
+    query: Q,
+) -> Result<Q::Output, ConnectionError> {
     let result = books.run_report(query)?.pop().flatten();
     result.ok_or_else(|| ConnectionError::Unreachable("the ledger returned an empty report".to_owned()))
 }

@@ -1,6 +1,6 @@
 //! Work lists and collection cases.
 
-use super::queries::{LoansDueSoonQuery, WorkListQuery, page_size};
+use super::queries::{LoansDueSoonQuery, WorkListQuery, page_size_or_default};
 use crate::responses::{Date, Id, MinorUnits, responses};
 use fen_book::Book;
 use fen_book::collections::{
@@ -100,14 +100,14 @@ impl WorkList {
         let WorkListQuery { days_min, amount_min, sort, .. } = *query;
         let overdue =
             OverdueLoanSelection { days_min, days_max: query.days_max.unwrap_or(u32::MAX), amount_min, sort };
-        let limit = page_size(query.limit);
+        let limit = page_size_or_default(query.limit);
         let page = book.collections().work_list(&query.filter, overdue, (query.after, to_usize(limit)));
         Self::new(book, sort.name(), limit, &page)
     }
 
     /// Returns a page of a book's loans that have an instalment due soon.
     pub fn due_soon_loans_page(book: &Book, query: &LoansDueSoonQuery) -> Self {
-        let limit = page_size(query.limit);
+        let limit = page_size_or_default(query.limit);
         let page = book.collections().list_loans_falling_due(
             &query.filter,
             query.days,
@@ -116,7 +116,7 @@ impl WorkList {
         Self::new(book, BY_DUE_DATE, limit, &page)
     }
 
-    /// Merges the same page of another shard.
+    /// Merges another shard's response to the same query, keeping one page in sort order.
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.loans.extend(other.loans);
         self.loans.sort_by_key(|case| case.cursor(&self.sort));

@@ -108,7 +108,7 @@ responses! {
 }
 
 /// Formats a share as a percentage with two decimals, rounded half away from zero.
-fn percent(part: i128, total: i128) -> Option<String> {
+fn format_percentage(part: i128, total: i128) -> Option<String> {
     let total = u128::try_from(total).ok().filter(|total| *total > 0)?;
     let hundredths = part.unsigned_abs().checked_mul(10_000)?.checked_add(total / 2)? / total;
     let sign = if part < 0 && hundredths > 0 { "-" } else { "" };
@@ -124,7 +124,7 @@ fn business_date(book: &Book) -> Option<Date> {
 }
 
 /// Returns the last day of the month with this [`month_number`].
-fn month_end(month: i32) -> Option<Day> {
+fn last_day_of_month_number(month: i32) -> Option<Day> {
     let next = month.checked_add(1)?;
     Day::from_ymd(next.div_euclid(12), next.rem_euclid(12).unsigned_abs() + 1, 1)?.plus_days(-1)
 }
@@ -132,7 +132,8 @@ fn month_end(month: i32) -> Option<Day> {
 /// Returns the figures of the requested months.
 fn monthly_portfolio_totals(book: &Book, query: &PortfolioQuery) -> Vec<CollectionsReportTotal> {
     let Some(last) = query.as_of.or(business_date(book).map(|date| date.0)) else { return Vec::new() };
-    let first = month_end(month_number(last).saturating_sub_unsigned(query.months)).unwrap_or(Day::MIN);
+    let first = last_day_of_month_number(month_number(last).saturating_sub_unsigned(query.months))
+        .unwrap_or(Day::MIN);
     book.collections().monthly_report_totals((&query.filter, query.by), (first, last), query.as_of.is_none())
 }
 
@@ -190,9 +191,9 @@ impl QualityRow {
         let from_bucket =
             |bucket: usize| MinorUnits(self.ageing.iter().skip(bucket).map(|amount| amount.0).sum::<i128>());
         (self.principal, self.par_30, self.par_90) = (from_bucket(0), from_bucket(2), from_bucket(4));
-        self.par_30_percent = percent(self.par_30.0, self.principal.0);
-        self.par_90_percent = percent(self.par_90.0, self.principal.0);
-        self.collection_percent = percent(self.collected.0, self.due.0);
+        self.par_30_percent = format_percentage(self.par_30.0, self.principal.0);
+        self.par_90_percent = format_percentage(self.par_90.0, self.principal.0);
+        self.collection_percent = format_percentage(self.collected.0, self.due.0);
         self
     }
 }
@@ -266,7 +267,7 @@ impl RollRates {
             let total: i128 = transitions.values().map(|row| row.principal.0).sum();
             transitions
                 .into_values()
-                .map(move |row| RollRow { percent: percent(row.principal.0, total), ..row })
+                .map(move |row| RollRow { percent: format_percentage(row.principal.0, total), ..row })
         });
         Self { business_date, rows: rows.collect() }
     }
@@ -275,7 +276,7 @@ impl RollRates {
 impl VintagePoint {
     /// Returns the point of a vintage at the end of a month, from all of the vintage's figures.
     fn of(figures: &[&CollectionsReportTotal], month: i32) -> Option<Self> {
-        let (first, end) = (figures.first()?, month_end(month)?);
+        let (first, end) = (figures.first()?, last_day_of_month_number(month)?);
         let selected = |measure: Measure, is_cumulative: bool| {
             let is_counted = move |day: Day| day == end || (is_cumulative && day < end);
             figures
@@ -316,8 +317,10 @@ impl VintagePoint {
     }
 
     fn with_ratios(mut self) -> Self {
-        self.bad_30_percent = percent(self.par_30.0.saturating_add(self.written_off.0), self.disbursed.0);
-        self.bad_90_percent = percent(self.par_90.0.saturating_add(self.written_off.0), self.disbursed.0);
+        self.bad_30_percent =
+            format_percentage(self.par_30.0.saturating_add(self.written_off.0), self.disbursed.0);
+        self.bad_90_percent =
+            format_percentage(self.par_90.0.saturating_add(self.written_off.0), self.disbursed.0);
         self
     }
 }
@@ -371,9 +374,9 @@ mod tests {
         let cases =
             [(1, 3, "33.33"), (2, 3, "66.67"), (1, 20_000, "0.01"), (-1, 8, "-12.50"), (5, 4, "125.00")];
         for (part, total, expected) in cases {
-            assert_eq!(percent(part, total).as_deref(), Some(expected));
+            assert_eq!(format_percentage(part, total).as_deref(), Some(expected));
         }
-        assert_eq!(percent(1, 0), None);
+        assert_eq!(format_percentage(1, 0), None);
     }
 
     #[test]
@@ -381,7 +384,7 @@ mod tests {
         for (day, end) in
             [("2028-02-01", "2028-02-29"), ("2026-12-31", "2026-12-31"), ("2027-01-15", "2027-01-31")]
         {
-            assert_eq!(month_end(month_number(Day::parse(day).unwrap())), Day::parse(end));
+            assert_eq!(last_day_of_month_number(month_number(Day::parse(day).unwrap())), Day::parse(end));
         }
     }
 }

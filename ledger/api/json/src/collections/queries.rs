@@ -42,7 +42,7 @@ pub struct WorkListQuery {
     pub sort: WorkListSortOrder,
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
-    /// The cursor of the page.
+    /// The cursor that the previous page returned, if any.
     pub after: Option<ListCursor>,
 }
 
@@ -55,7 +55,7 @@ pub struct LoansDueSoonQuery {
     pub days: u32,
     /// The number of loans per page, or 0 for the default.
     pub limit: u32,
-    /// The cursor of the page.
+    /// The cursor that the previous page returned, if any.
     pub after: Option<ListCursor>,
 }
 
@@ -73,12 +73,12 @@ pub struct PortfolioQuery {
 }
 
 /// Returns the size of a page.
-pub(super) fn page_size(limit: u32) -> u32 {
+pub(super) fn page_size_or_default(limit: u32) -> u32 {
     if limit == 0 { PAGE_LOANS_DEFAULT } else { limit.min(PAGE_LOANS_MAX) }
 }
 
 /// Parses a field that may be absent or null.
-fn optional<T>(
+fn parse_optional_field<T>(
     json: Option<&Json>,
     name: &str,
     read: impl FnOnce(&Json, &FieldPath) -> Result<T, FieldError>,
@@ -88,7 +88,7 @@ fn optional<T>(
 
 /// Parses a number up to `max`. An absent field is zero.
 fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
-    let number = optional(json, name, integer::<u32>)?.unwrap_or_default();
+    let number = parse_optional_field(json, name, integer::<u32>)?.unwrap_or_default();
     if number <= max {
         Ok(number)
     } else {
@@ -97,7 +97,7 @@ fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, Field
 }
 
 /// Parses one id, or a text with any number of them.
-fn product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
+fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
     let Json::Text(ids) = json else { return Ok(vec![id(json, path)?]) };
     let ids = ids.split(',').map(str::trim).filter(|id| !id.is_empty());
     ids.map(|id| parse_id(id).map_err(|reason| path.error(reason))).collect()
@@ -105,13 +105,13 @@ fn product_ids(json: &Json, path: &FieldPath) -> Result<Vec<u128>, FieldError> {
 
 fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<LoanFilter, FieldError> {
     Ok(LoanFilter {
-        product_ids: optional(products, "product_ids", product_ids)?,
-        officer: optional(officer, "officer", parse_officer_or_branch)?,
-        branch: optional(branch, "branch", parse_officer_or_branch)?,
+        product_ids: parse_optional_field(products, "product_ids", parse_product_ids)?,
+        officer: parse_optional_field(officer, "officer", parse_officer_or_branch)?,
+        branch: parse_optional_field(branch, "branch", parse_officer_or_branch)?,
     })
 }
 
-fn cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
+fn parse_cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
     text(json, path)?.parse().map_err(|reason: String| path.error(reason))
 }
 
@@ -123,20 +123,20 @@ fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, 
         .ok_or_else(|| path.error("must be days or amount"))
 }
 
-fn group_by(json: &Json, path: &FieldPath) -> Result<GroupBy, FieldError> {
+fn parse_group_by(json: &Json, path: &FieldPath) -> Result<GroupBy, FieldError> {
     let name = text(json, path)?;
     let found = GroupBy::ALL.into_iter().find(|by| by.name() == name);
     found.ok_or_else(|| path.error("must be total, product, officer or branch"))
 }
 
-fn month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
+fn parse_month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
     Some(day(json, path)?)
         .filter(|day| day.is_month_end())
         .ok_or_else(|| path.error("must be the last day of a month"))
 }
 
 /// Formats a filter and further fields, each as a string.
-fn json_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> String {
+fn format_filter_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> String {
     let joined = |ids: &Vec<u128>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     let selection = [
         ("product_ids", filter.product_ids.as_ref().map(joined)),
@@ -185,11 +185,11 @@ impl ReportRequest for WorkListQuery {
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
             days_min: parse_bounded(days_min, "days_min", u32::MAX)?,
-            days_max: optional(days_max, "days_max", integer::<u32>)?,
-            amount_min: optional(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
-            sort: optional(sort, "sort", parse_sort_order)?.unwrap_or_default(),
+            days_max: parse_optional_field(days_max, "days_max", integer::<u32>)?,
+            amount_min: parse_optional_field(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
+            sort: parse_optional_field(sort, "sort", parse_sort_order)?.unwrap_or_default(),
             limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
-            after: optional(after, "after", cursor)?,
+            after: parse_optional_field(after, "after", parse_cursor)?,
         })
     }
 
@@ -202,7 +202,7 @@ impl ReportRequest for WorkListQuery {
             ("limit", Some(self.limit.to_string())),
             ("after", self.after.map(|cursor| cursor.to_string())),
         ];
-        json_fields(&self.filter, &further)
+        format_filter_fields(&self.filter, &further)
     }
 }
 
@@ -227,7 +227,7 @@ impl ReportRequest for LoansDueSoonQuery {
             filter: parse_loan_filter([products, officer, branch])?,
             days: parse_bounded(days, "days", DUE_DAYS_MAX)?,
             limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
-            after: optional(after, "after", cursor)?,
+            after: parse_optional_field(after, "after", parse_cursor)?,
         })
     }
 
@@ -237,7 +237,7 @@ impl ReportRequest for LoansDueSoonQuery {
             ("limit", Some(self.limit.to_string())),
             ("after", self.after.map(|cursor| cursor.to_string())),
         ];
-        json_fields(&self.filter, &further)
+        format_filter_fields(&self.filter, &further)
     }
 }
 
@@ -256,8 +256,8 @@ impl ReportRequest for PortfolioQuery {
             field_values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
-            by: optional(by, "by", group_by)?.unwrap_or_default(),
-            as_of: optional(as_of, "as_of", month_end)?,
+            by: parse_optional_field(by, "by", parse_group_by)?.unwrap_or_default(),
+            as_of: parse_optional_field(as_of, "as_of", parse_month_end)?,
             months: parse_bounded(months, "months", REPORT_MONTHS_MAX)?,
         })
     }
@@ -268,6 +268,6 @@ impl ReportRequest for PortfolioQuery {
             ("as_of", self.as_of.map(|day| day.to_string())),
             ("months", Some(self.months.to_string())),
         ];
-        json_fields(&self.filter, &further)
+        format_filter_fields(&self.filter, &further)
     }
 }

@@ -13,7 +13,7 @@ responses! {
         account_id: Id = Id(loan.summary.account_id.get()),
         product_id: Id = Id(loan.summary.product_id),
         ledger: u32 = loan.summary.ledger.get(),
-        state: String as LoanState = state_of(&loan.summary).name().to_owned(),
+        state: String as LoanState = takings_loan_state(&loan.summary).name().to_owned(),
         disbursed_on: Date = Date(loan.summary.disbursed_on),
         final_on: Date = Date(loan.terms.final_on),
         amount: MinorUnits = MinorUnits(loan.summary.amount.get()),
@@ -110,7 +110,7 @@ responses! {
         value: MinorUnits,
         /// The amount pledged for loans that are still owed.
         pledged: MinorUnits,
-        valuations: Vec<ValuationResponse> = valuations_of(item),
+        valuations: Vec<ValuationResponse> = valuation_responses(item),
         pledges: Vec<PledgeResponse>,
     }
 
@@ -125,7 +125,7 @@ responses! {
     }
 }
 
-fn state_of(loan: &TakingsSummary) -> LoanState {
+fn takings_loan_state(loan: &TakingsSummary) -> LoanState {
     match loan.lost_principal {
         Some(_) => LoanState::WrittenOff,
         None if loan.owed.is_zero() => LoanState::Closed,
@@ -138,7 +138,7 @@ fn security_coverage_percent(security: &SecurityView) -> Option<String> {
     Some(format!("{}.{:02}", hundredths / 100, hundredths % 100))
 }
 
-fn valuations_of(item: &CollateralView) -> Vec<ValuationResponse> {
+fn valuation_responses(item: &CollateralView) -> Vec<ValuationResponse> {
     let valuations = item.valuations.iter();
     valuations
         .map(|(on, value)| ValuationResponse { on: Date(*on), value: MinorUnits(value.get()) })

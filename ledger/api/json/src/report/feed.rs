@@ -84,7 +84,7 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
             out.push_str(",\"op\":\"caller\",\"who\":");
             write_json_string(out, &name);
         }
-        // The grants are already JSON.
+        // The permission grants are stored as JSON, so they are copied without escaping.
         Ok(Applied::Grants(grants)) => append!(out, ",\"op\":\"grants\",\"grants\":{grants}"),
         // A loan with its decision is reported as two separate changes. A command from a newer release
         // appears only as encoded bytes.

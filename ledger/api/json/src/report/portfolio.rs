@@ -38,8 +38,8 @@ responses! {
             slices_by_name(Class::ALL.iter().map(|class| class.name()), &product.classes),
         stages: BTreeMap<String, SliceResponse> =
             slices_by_name(["1", "2", "3"].into_iter(), &product.stages),
-        ageing: Vec<AgeingResponse> = ageing(&product.ageing),
-        vintages: Vec<VintageResponse> = product.vintages.iter().map(vintage).collect(),
+        ageing: Vec<AgeingResponse> = ageing_responses(&product.ageing),
+        vintages: Vec<VintageResponse> = product.vintages.iter().map(vintage_response).collect(),
         funders: Vec<FunderResponse>,
         subsidy_billed: MinorUnits,
         compensation_billed: MinorUnits,
@@ -84,7 +84,7 @@ fn slices_by_name<'a>(
     names.map(str::to_owned).zip(slices.iter().map(SliceResponse::from)).collect()
 }
 
-fn ageing(slices: &[Slice]) -> Vec<AgeingResponse> {
+fn ageing_responses(slices: &[Slice]) -> Vec<AgeingResponse> {
     let names = AGEING.iter().map(|(name, _)| (*name).to_owned());
     names
         .zip(slices)
@@ -92,7 +92,7 @@ fn ageing(slices: &[Slice]) -> Vec<AgeingResponse> {
         .collect()
 }
 
-fn vintage(((year, month), vintage): (&(i32, u32), &Vintage)) -> VintageResponse {
+fn vintage_response(((year, month), vintage): (&(i32, u32), &Vintage)) -> VintageResponse {
     VintageResponse { month: format!("{year}-{month:02}"), ..vintage.to_response() }
 }
 

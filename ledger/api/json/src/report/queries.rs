@@ -74,12 +74,12 @@ pub struct ReportRoute {
 }
 
 /// A report query with a statically typed result. [`report_query`] has one for each report.
-pub trait TypedReport {
+pub trait TypedReportQuery {
     /// The type of one result.
     type Output;
 
-    /// Converts the query to its report.
-    fn report(self) -> Report;
+    /// Converts the query to the general request type, [`Report`].
+    fn into_untyped_request(self) -> Report;
 
     /// Extracts the typed results. Returns `None` if they belong to a different report.
     fn extract_results(results: ReportResults) -> Option<Vec<Option<Self::Output>>>;
@@ -94,37 +94,37 @@ struct ReportReply<T> {
 /// Each entry gives the op, the path, the subject, the name with its parameter, the result type, the strategy
 /// for merging shard results, and the function that computes the results from a book.
 macro_rules! reports {
-    ($($(#[doc = $words:literal])+ $op:literal $path:literal $subject:ident
-        $name:ident($request:ident: $type:ty) -> $found:ty, $join:ident, |$book:ident| $answer:expr;)*) => {
+    ($($(#[doc = $doc:literal])+ $op:literal $path:literal $subject:ident
+        $name:ident($request:ident: $type:ty) -> $found:ty, $merge:ident, |$book:ident| $compute:expr;)*) => {
         /// A report request with its parameters.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub enum Report {
-            $($(#[doc = $words])+ $name($type),)*
+            $($(#[doc = $doc])+ $name($type),)*
         }
 
         /// The results of a report, with `None` for each id that does not exist.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub enum ReportResults {
-            $($(#[doc = $words])+ $name(Vec<Option<$found>>),)*
+            $($(#[doc = $doc])+ $name(Vec<Option<$found>>),)*
         }
 
         /// One query type for each report, with a statically typed result.
         pub mod report_query {
             use super::*;
 
-            $($(#[doc = $words])+
+            $($(#[doc = $doc])+
             #[derive(Clone, PartialEq, Eq, Debug)]
             pub struct $name(pub $type);
 
-            impl TypedReport for $name {
+            impl TypedReportQuery for $name {
                 type Output = $found;
 
-                fn report(self) -> Report {
+                fn into_untyped_request(self) -> Report {
                     Report::$name(self.0)
                 }
 
-                fn extract_results(answers: ReportResults) -> Option<Vec<Option<$found>>> {
-                    if let ReportResults::$name(found) = answers { Some(found) } else { None }
+                fn extract_results(results: ReportResults) -> Option<Vec<Option<$found>>> {
+                    if let ReportResults::$name(found) = results { Some(found) } else { None }
                 }
             })*
         }
@@ -137,7 +137,7 @@ macro_rules! reports {
             pub const ROUTES: &'static [ReportRoute] = &[$(ReportRoute {
                 op: $op,
                 path: $path,
-                description: concat!($($words),+),
+                description: concat!($($doc),+),
                 form: <$type as ReportRequest>::FORM,
                 schema: <$found as HasSchema>::schema,
             }),*];
@@ -167,7 +167,7 @@ macro_rules! reports {
             /// queried.
             pub fn routing_account(&self) -> Option<AccountId> {
                 match self {
-                    $(Self::$name($request) => $request.account().filter(|_| $join.is_home_shard_only),)*
+                    $(Self::$name($request) => $request.account().filter(|_| $merge.is_home_shard_only),)*
                 }
             }
 
@@ -188,9 +188,9 @@ macro_rules! reports {
             }
 
             /// Splits the request into several, each with a bounded number of ids.
-            pub fn split_by_ids(self, most: usize) -> Vec<Self> {
+            pub fn split_by_ids(self, ids_max: usize) -> Vec<Self> {
                 match self {
-                    $(Self::$name($request) => $request.split(most).into_iter().map(Self::$name).collect(),)*
+                    $(Self::$name($request) => $request.split(ids_max).into_iter().map(Self::$name).collect(),)*
                 }
             }
 
@@ -200,7 +200,7 @@ macro_rules! reports {
                 match self {
                     $(Self::$name($request) => {
                         let $book = book;
-                        ReportResults::$name($answer)
+                        ReportResults::$name($compute)
                     })*
                 }
             }
@@ -220,10 +220,10 @@ macro_rules! reports {
             /// # Errors
             /// Returns an error if a shard's result cannot be parsed.
             pub fn merge_shard_results(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<RawJson>>> {
-                let joined = match self {
-                    $(Self::$name { .. } => ($join.join)(parts),)*
+                let merged = match self {
+                    $(Self::$name { .. } => ($merge.merge)(parts),)*
                 };
-                Ok(joined?.into_iter().map(|found| found.map(RawJson)).collect())
+                Ok(merged?.into_iter().map(|found| found.map(RawJson)).collect())
             }
         }
 
@@ -231,7 +231,7 @@ macro_rules! reports {
             /// Serializes each result as JSON.
             pub fn to_json_documents(&self) -> Vec<Option<RawJson>> {
                 match self {
-                    $(Self::$name(found) => found.iter().map(|found| found.as_ref().map(document)).collect(),)*
+                    $(Self::$name(found) => found.iter().map(|found| found.as_ref().map(to_raw_json)).collect(),)*
                 }
             }
         }
@@ -276,7 +276,7 @@ reports! {
     /// The takings loans of an account, oldest first.
     "get_account_takings_loans" "/v1/accounts/{id}/takings-loans" Loan
     AccountTakingsLoans(account: AccountId) -> TakingsLoanResponse, HOME_SHARD_ONLY, |book| {
-        convert_all(&book.takings_loans_of(*account))
+        convert_to_results(&book.takings_loans_of(*account))
     };
 
     /// The guarantees, pledges and group of each loan, with its coverage.
@@ -288,7 +288,7 @@ reports! {
     /// The guarantees that an account has given, its collateral and its group.
     "get_account_security" "/v1/accounts/{id}/security" Account
     AccountSecurity(account: AccountId) -> AccountSecurityResponse, HOME_SHARD_ONLY, |book| {
-        convert_all(book.account_security(*account).as_slice())
+        convert_to_results(book.account_security(*account).as_slice())
     };
 
     /// Credit decisions.
@@ -299,18 +299,18 @@ reports! {
 
     /// The performance of each credit model.
     "lookup_models" "/v1/models" Model
-    Models(nothing: ()) -> ModelReport, MERGE_BY_MODEL, |book| convert_all(&book.model_performance());
+    Models(no_parameters: ()) -> ModelReport, MERGE_BY_MODEL, |book| convert_to_results(&book.model_performance());
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
-    DepositProducts(nothing: ()) -> DepositProductResponse, NEWEST_VERSION, |book| {
-        convert_all(&book.deposit_products())
+    DepositProducts(no_parameters: ()) -> DepositProductResponse, NEWEST_VERSION, |book| {
+        convert_to_results(&book.deposit_products())
     };
 
     /// Loans that need attention: past due, or restructured and under observation. Most overdue first, at
     /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
-    LoansToWatch(nothing: ()) -> LoanSummary, CONCATENATE, |book| {
+    LoansToWatch(no_parameters: ()) -> LoanSummary, CONCATENATE, |book| {
         lookup_each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_MAX), |id| {
             book.loans().view(*id, book.accounts())
         })
@@ -319,7 +319,7 @@ reports! {
     /// Applications that were referred for manual review and are still undecided. Newest first, at most 100
     /// per shard.
     "lookup_referred" "/v1/referred-decisions" Decision
-    ReferredDecisions(nothing: ()) -> DecisionResponse, CONCATENATE, |book| {
+    ReferredDecisions(no_parameters: ()) -> DecisionResponse, CONCATENATE, |book| {
         lookup_each(&book.decisions().referred(LIST_ENTRIES_MAX), |id| book.decisions().get(*id))
     };
 
@@ -332,7 +332,7 @@ reports! {
     /// The receivables of which an account is the debtor, a current holder or a former holder.
     "get_account_receivables" "/v1/accounts/{id}/receivables" Account
     AccountReceivables(account: AccountId) -> ReceivableResponse, CONCATENATE, |book| {
-        convert_all(&book.receivables_of(*account))
+        convert_to_results(&book.receivables_of(*account))
     };
 
     /// One page of the overdue loans, most days past due or largest outstanding principal first.
@@ -392,7 +392,7 @@ impl Report {
     }
 }
 
-fn document(value: &impl Serialize) -> RawJson {
+fn to_raw_json(value: &impl Serialize) -> RawJson {
     RawJson(to_json(value))
 }
 
@@ -410,40 +410,45 @@ fn lookup_each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Opt
 }
 
 /// Converts every value to a result.
-fn convert_all<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>> {
+fn convert_to_results<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>> {
     values.iter().map(|values| Some(T::from(values))).collect()
 }
 
 /// A strategy for merging the results of several shards.
 struct MergeStrategy {
-    join: fn(ShardDocuments) -> serde_json::Result<Vec<Option<String>>>,
+    merge: fn(ShardDocuments) -> serde_json::Result<Vec<Option<String>>>,
     /// Whether only the home shard of the requested account has results.
     is_home_shard_only: bool,
 }
 
-/// Merges by position. Each id is on at most one shard.
-const MERGE_BY_ID: MergeStrategy = MergeStrategy { join: merge_by_id, is_home_shard_only: false };
+/// For each requested id, takes the result of the shard that found it.
+const MERGE_BY_ID: MergeStrategy = MergeStrategy { merge: merge_by_id, is_home_shard_only: false };
 /// Concatenates the results of all shards.
-const CONCATENATE: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: false };
+const CONCATENATE: MergeStrategy =
+    MergeStrategy { merge: concatenate_found_results, is_home_shard_only: false };
 /// Uses only the results of the account's home shard.
-const HOME_SHARD_ONLY: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: true };
+const HOME_SHARD_ONLY: MergeStrategy =
+    MergeStrategy { merge: concatenate_found_results, is_home_shard_only: true };
 /// Merges by model, because a model's decisions are stored on its customers' shards.
-const MERGE_BY_MODEL: MergeStrategy = MergeStrategy { join: merge_by_model, is_home_shard_only: false };
+const MERGE_BY_MODEL: MergeStrategy = MergeStrategy { merge: merge_by_model, is_home_shard_only: false };
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
-const NEWEST_VERSION: MergeStrategy = MergeStrategy { join: keep_newest_versions, is_home_shard_only: false };
-/// Takes the first page of the shards' pages.
+const NEWEST_VERSION: MergeStrategy =
+    MergeStrategy { merge: keep_newest_versions, is_home_shard_only: false };
+/// Merges the shards' sorted pages of loans, and keeps as many as fit on one page.
 const MERGE_BY_CURSOR: MergeStrategy =
-    MergeStrategy { join: |parts| merge_single_results(parts, WorkList::merge), is_home_shard_only: false };
-/// Adds the rows of the shards, as do the next two.
+    MergeStrategy { merge: |parts| merge_single_results(parts, WorkList::merge), is_home_shard_only: false };
+/// Sums the matching portfolio quality rows of all shards.
 const SUM_QUALITY: MergeStrategy = MergeStrategy {
-    join: |parts| merge_single_results(parts, PortfolioQuality::merge),
+    merge: |parts| merge_single_results(parts, PortfolioQuality::merge),
     is_home_shard_only: false,
 };
+/// Sums the matching roll rate rows of all shards.
 const SUM_ROLL_RATES: MergeStrategy =
-    MergeStrategy { join: |parts| merge_single_results(parts, RollRates::merge), is_home_shard_only: false };
+    MergeStrategy { merge: |parts| merge_single_results(parts, RollRates::merge), is_home_shard_only: false };
+/// Sums the matching vintage points of all shards.
 const SUM_VINTAGES: MergeStrategy = MergeStrategy {
-    join: |parts| merge_single_results(parts, VintageCurves::merge),
+    merge: |parts| merge_single_results(parts, VintageCurves::merge),
     is_home_shard_only: false,
 };
 
@@ -470,7 +475,7 @@ fn merge_by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>>
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
-fn concatenate(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
+fn concatenate_found_results(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     Ok(parts.into_iter().flatten().flatten().map(Some).collect())
 }
 
