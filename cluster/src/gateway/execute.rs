@@ -9,7 +9,7 @@ use fen_api::{records, replies, wire};
 use fen_book::loan::command::ORDERS_MAX;
 use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Position, Timestamp, Transfer};
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::loans::LoanEvent;
+use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
 use fen_json::{FieldError, FieldPath, parse_request};
 use fen_terms::Day;
@@ -183,13 +183,13 @@ impl Gateway {
     async fn loan_events(
         &self,
         op: &str,
-        events: Vec<LoanEvent>,
+        events: Vec<LoanEventRequest>,
         call: &CallContext,
     ) -> Result<String, ServeError> {
         let mut results = Vec::with_capacity(events.len());
         let mut events = events.into_iter();
         while events.len() > 0 {
-            let orders = events.by_ref().take(ORDERS_MAX).map(LoanEvent::into_command).collect();
+            let orders = events.by_ref().take(ORDERS_MAX).map(LoanEventRequest::into_command).collect();
             results.extend(self.submit_loan_commands(orders, call).await?.into_iter().map(NamedResult));
         }
         Ok(format_response(op, &results))

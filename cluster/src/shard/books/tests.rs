@@ -204,7 +204,9 @@ impl Bank {
         } else if let ExecCommand::DayEnd(through) = command {
             LoanCommand::DayEnd { through, loans_max: 0 }
         } else if let ExecCommand::Loans(_, events) = command {
-            LoanCommand::Orders(events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect())
+            LoanCommand::Orders(
+                events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect(),
+            )
         } else {
             panic!("not a loan command: {json}")
         };

@@ -77,7 +77,7 @@ pub(crate) fn command() -> Vec<Vec<u8>> {
         else {
             return None;
         };
-        let operations = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+        let operations = events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
         Some(fen_book::loan::command::LoanCommand::Orders(operations).encode())
     });
     events.chain([[&kind.to_le_bytes(), body].concat()]).collect()

@@ -7,7 +7,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply, ORDERS_MAX};
 use fen_book::loan::product::Product;
 use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
 use fen_json::command::ExecCommand;
-use fen_json::loans::LoanEvent;
+use fen_json::loans::LoanEventRequest;
 use fen_json::reply::format_response;
 use fen_ledger::past::Past as _;
 use fen_ledger::{Body, Ledger, LedgerError};
@@ -104,11 +104,11 @@ fn put_deposit_products(
 }
 
 /// Applies loan events, split into as many commands as needed. The events are independent of each other.
-fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEvent>) -> Result<String, LedgerError> {
+fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEventRequest>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(events.len());
     let mut events = events.into_iter();
     while events.len() > 0 {
-        let operations = events.by_ref().take(ORDERS_MAX).map(LoanEvent::into_command).collect();
+        let operations = events.by_ref().take(ORDERS_MAX).map(LoanEventRequest::into_command).collect();
         if let LoanReply::Orders(results) = ledger.loans(&LoanCommand::Orders(operations))? {
             outcomes.extend(results);
         }

@@ -3,7 +3,7 @@
 use super::agreements::{deposit_products, parse_agreement_orders};
 use super::filters::{account_filter, query_filter};
 use super::line::{Field, batch, field_values, parse_batch_field, parse_lookup_ids, single_field};
-use super::loans::{LoanEvent, business_date, loan_events};
+use super::loans::{LoanEventRequest, business_date, loan_events};
 use super::products;
 use super::records::{AccountEvent, chain_end, limit_change, parse_account_event, transfer};
 use crate::report::Report;
@@ -38,7 +38,7 @@ pub enum ExecCommand {
     /// `put_product`
     PutProducts(Vec<Product>),
     /// Loan events, with their op
-    Loans(&'static str, Vec<LoanEvent>),
+    Loans(&'static str, Vec<LoanEventRequest>),
     /// `put_deposit_product`
     PutDepositProducts(Vec<DepositProduct>),
     /// Agreements on accounts, with their op

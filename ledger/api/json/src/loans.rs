@@ -20,7 +20,7 @@ pub const LOAN_OPS: [&str; LoanAction::NAMES.len()] = LoanAction::NAMES;
 
 /// A loan event as sent by the client. The loan and the date may be omitted when the ledger can infer them.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LoanEvent {
+pub struct LoanEventRequest {
     id: u128,
     loan_id: Option<u128>,
     effective_on: Option<Day>,
@@ -28,7 +28,7 @@ pub struct LoanEvent {
 }
 
 /// Parses the events of a line. `op` must be one of [`LOAN_OPS`].
-pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEvent>, FieldError> {
+pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEventRequest>, FieldError> {
     let op =
         WriteOperation::from_name(op).ok_or_else(|| FieldPath::Root.field("op").error(NOT_A_LOAN_EVENT))?;
     let has_terms = matches!(op, WriteOperation::OpenLine | WriteOperation::Disburse);
@@ -43,8 +43,8 @@ pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEv
 
 const NOT_A_LOAN_EVENT: &str = "is not a loan event";
 
-fn parse_loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEvent, FieldError> {
-    Ok(LoanEvent {
+fn parse_loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEventRequest, FieldError> {
+    Ok(LoanEventRequest {
         id: fields.optional("id", id)?.unwrap_or_default(),
         loan_id: fields.optional("loan_id", id)?,
         effective_on: fields.optional("effective_on", booking_date)?,
@@ -179,7 +179,7 @@ pub fn business_date(day: Day) -> BusinessDate {
     BusinessDate::new(day.number())
 }
 
-impl LoanEvent {
+impl LoanEventRequest {
     /// Converts the event to a ledger command. The ledger fills in omitted values: the loan of the event
     /// being waived or reversed, and the business date. A waiver or reversal without an id gets the bitwise
     /// complement of its target event's id, which makes retries idempotent.
@@ -264,7 +264,7 @@ mod tests {
     use super::*;
     use crate::{object, parse};
 
-    fn read(op: &str, text: &str) -> Result<Vec<LoanEvent>, String> {
+    fn read(op: &str, text: &str) -> Result<Vec<LoanEventRequest>, String> {
         let json = parse(text).unwrap();
         loan_events(op, &json, object(&json, &FieldPath::Root).unwrap()).map_err(|error| error.field)
     }

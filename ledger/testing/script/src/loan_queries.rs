@@ -12,7 +12,7 @@ use crate::run::Runner;
 use crate::subject::{LoanQuery, LoanQueryResult};
 use fen_book::loan::order::LoanAction;
 use fen_json::command::ExecCommand;
-use fen_json::loans::LoanEvent;
+use fen_json::loans::LoanEventRequest;
 use fen_terms::Day;
 use serde_json::{Map, Value};
 
@@ -34,7 +34,7 @@ impl Runner<'_> {
                 return Err("expected a loan event".to_owned());
             };
             let Some(LoanAction::Reschedule(change)) =
-                events.pop().map(LoanEvent::into_command).map(|order| order.act)
+                events.pop().map(LoanEventRequest::into_command).map(|order| order.act)
             else {
                 return Err("expected a rescheduling".to_owned());
             };

@@ -146,7 +146,7 @@ impl Runner<'_> {
         let ExecCommand::Loans(_, events) = command_from_fields(&fields)? else {
             return Err("expected a loan event".to_owned());
         };
-        let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+        let commands = events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
         let LoanReply::Orders(outcomes) = self.loan_command(&LoanCommand::Orders(commands)) else {
             return Err("expected a reply to loan events".to_owned());
         };

@@ -11,7 +11,7 @@ use fen_book::{
     Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp,
 };
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::loans::{LOAN_OPS, LoanEvent};
+use fen_json::loans::{LOAN_OPS, LoanEventRequest};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
@@ -259,7 +259,7 @@ impl Fixture {
                 }
             }
             Ok(ExecCommand::Loans(_, events)) => {
-                let commands = events.into_iter().map(LoanEvent::into_command).collect();
+                let commands = events.into_iter().map(LoanEventRequest::into_command).collect();
                 self.loans(&LoanCommand::Orders(commands));
             }
             Ok(ExecCommand::DayEnd(through)) => loop {

@@ -17,7 +17,7 @@ use fen_book::{
     Account, AccountId, Behaviour, Book, BusinessDate, Code, Command, LedgerCode, Prefetch, Reply, Timestamp,
 };
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::loans::LoanEvent;
+use fen_json::loans::LoanEventRequest;
 use fen_terms::{Day, Rate};
 use serde_json::{Value, json};
 use std::fmt::{self, Write};
@@ -198,7 +198,7 @@ impl LoanHarness {
         }
         let named: Options = options.iter().filter(|(key, _)| *key != "kind").cloned().collect();
         let ExecCommand::Loans(_, events) = parse(&line) else { panic!("expected a loan event") };
-        let orders: Vec<_> = events.into_iter().map(LoanEvent::into_command).collect();
+        let orders: Vec<_> = events.into_iter().map(LoanEventRequest::into_command).collect();
         self.preview = None;
         if let LoanAction::Reschedule(change) = orders[0].act {
             self.preview = Some(self.book.preview_reschedule(LOAN, change, Some(*on)));

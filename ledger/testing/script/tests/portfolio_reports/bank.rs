@@ -6,7 +6,7 @@ use fen_book::loan::day_end::DayEndReply;
 use fen_book::snapshot::Restore;
 use fen_book::{Behaviour, Book, BusinessDate, Command, Prefetch, Reply, Timestamp};
 use fen_json::command::{ExecCommand, parse_command};
-use fen_json::loans::LoanEvent;
+use fen_json::loans::LoanEventRequest;
 use fen_json::report::Report;
 use fen_terms::Day;
 use serde_json::Value;
@@ -42,7 +42,7 @@ impl Bank {
                 self.apply(&Command::Loans(&LoanCommand::PutProduct(Box::new(products.remove(0))).encode()))
             }
             ExecCommand::Loans(_, events) => {
-                let orders = events.into_iter().map(LoanEvent::into_command).collect();
+                let orders = events.into_iter().map(LoanEventRequest::into_command).collect();
                 self.apply(&Command::Loans(&LoanCommand::Orders(orders).encode()))
             }
             ExecCommand::Agreements(_, orders) => {

@@ -181,7 +181,8 @@ impl Fixture {
                 leak_status_name(wire::ChainResults::decode(&response[..]).unwrap().results.remove(0).name)
             }
             ExecCommand::Loans(_, events) => {
-                let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+                let commands =
+                    events.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
                 self.apply_for_status(home, book_kind::LOANS, &LoanCommand::Orders(commands).encode())
             }
             ExecCommand::PutDepositProducts(products) => {

@@ -90,7 +90,8 @@ fn send_duplicated(fixture: &mut Fixture, operation: CustomerAction) -> Vec<Stri
         }
         ExecCommand::Loans(_, events) => {
             let commands = [events.clone(), events].concat();
-            let commands = commands.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
+            let commands =
+                commands.into_iter().map(fen_json::loans::LoanEventRequest::into_command).collect();
             (book_kind::LOANS, LoanCommand::Orders(commands).encode())
         }
         other => panic!("{operation:?}: {other:?}"),
