@@ -6,30 +6,8 @@
 //! `reports`, `feed` and `loans`. `parts` builds the statement of an account that has a part on every shard.
 //! `daily_limits` enforces each user's daily limit.
 
-/// Implements a gRPC service: first the calls that the gateway serves directly, one per line, then the other
-/// methods in full.
-macro_rules! service {
-    ($service:ident {$(
-        $method:ident($request_type:ident) -> $reply:ident:
-            |$gateway:ident, $message:ident, $call:ident| $response:expr $(, as $form:path)?;
-    )*} $($others:tt)*) => {
-        #[tonic::async_trait]
-        impl $service for Gateway {
-            $(async fn $method(
-                &self,
-                request: Request<wire::$request_type>,
-            ) -> Result<Response<wire::$reply>, Status> {
-                let ($gateway, $call) = (self, &CallContext::from_metadata(request.metadata()));
-                let $message = request.into_inner();
-                let response = $response.await.map_err(to_grpc_status)?;
-                $(let response = $form(&response);)?
-                Ok(Self::read_response(response, $call))
-            })*
-
-            $($others)*
-        }
-    };
-}
+#[macro_use]
+mod grpc_service;
 
 mod access;
 mod admission;

@@ -60,88 +60,90 @@ impl FileVisibility {
     }
 }
 
-#[tonic::async_trait]
-impl Batches for Gateway {
-    async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let command = batches::order(request.into_inner())
-            .ok_or_else(|| Status::invalid_argument("order: missing, or not supported by this release"))?;
-        if !self.context.router.directory().is_initialised() {
-            return Err(to_grpc_status(not_bootstrapped()));
-        }
-        let command = self
-            .authorize_batch_command(command)
-            .and_then(|command| self.apply_amount_limit(command))
-            .map_err(to_grpc_status)?;
-        self.check_ledger_scope(&command, &call).await.map_err(to_grpc_status)?;
-        let query = PeerRequest::Batch(command.encode().into());
-        let response =
-            self.context.router.request_directory(&query, call.deadline).await.map_err(to_grpc_status)?;
-        if let Some(reason) = parse_rejection(&response) {
-            let error = crate::compat_0_2_0_3::decode_denial(reason);
-            record_rejection(&error);
-            return Err(to_grpc_status(error));
-        }
-        let reply = BatchReply::decode(&response).ok_or_else(|| to_grpc_status(malformed_response()))?;
-        Ok(Response::new(batches::reply_message(&reply)))
-    }
-
-    async fn list(&self, request: Request<wire::BatchQuery>) -> RpcReply<wire::BatchList> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(self.list_batches(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-    }
-
-    async fn standing(&self, request: Request<wire::StandingQuery>) -> RpcReply<wire::StandingList> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(self.list_standing(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-    }
-
-    async fn moved(&self, request: Request<wire::MovedQuery>) -> RpcReply<wire::MovedReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(self.moved_by(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-    }
-
-    async fn keep_texts(&self, request: Request<wire::TextsPiece>) -> RpcReply<wire::TextsNodes> {
-        let call = CallContext::from_metadata(request.metadata());
-        let chunk = request.into_inner();
-        self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
-        let command = RemittanceTextsRequest::Store(chunk);
-        Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
-    }
-
-    async fn read_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsPiece> {
-        let call = CallContext::from_metadata(request.metadata());
-        let query = request.into_inner();
-        Self::set_audit_subject(|| format!("texts of payment file {:x}", records::wide(query.key)));
-        if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
-            return Ok(Response::new(wire::TextsPiece::default()));
-        }
-        let chunk = self.context.router.read_texts_chunk(query, call.deadline).await;
-        Ok(Response::new(chunk.map_err(to_grpc_status)?))
-    }
-
-    async fn list_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::Ids> {
-        let call = CallContext::from_metadata(request.metadata());
-        Self::set_audit_subject(|| "which payment files have texts".to_owned());
-        let found = self.context.router.texts_keys(request.into_inner(), call.deadline).await;
-        if self.read_scope(Operation::ReadTransfers).is_none() {
-            return Ok(Response::new(found));
-        }
-        let mut visible = wire::Ids::default();
-        for key in found.ids {
-            if self.is_file_visible(Some(key), &call).await.map_err(to_grpc_status)? {
-                visible.ids.push(key);
+async_service! {
+    impl Batches for Gateway {
+        async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let command = batches::order(request.into_inner()).ok_or_else(|| {
+                Status::invalid_argument("order: missing, or not supported by this release")
+            })?;
+            if !self.context.router.directory().is_initialised() {
+                return Err(to_grpc_status(not_bootstrapped()));
             }
+            let command = self
+                .authorize_batch_command(command)
+                .and_then(|command| self.apply_amount_limit(command))
+                .map_err(to_grpc_status)?;
+            self.check_ledger_scope(&command, &call).await.map_err(to_grpc_status)?;
+            let query = PeerRequest::Batch(command.encode().into());
+            let response =
+                self.context.router.request_directory(&query, call.deadline).await.map_err(to_grpc_status)?;
+            if let Some(reason) = parse_rejection(&response) {
+                let error = crate::compat_0_2_0_3::decode_denial(reason);
+                record_rejection(&error);
+                return Err(to_grpc_status(error));
+            }
+            let reply = BatchReply::decode(&response).ok_or_else(|| to_grpc_status(malformed_response()))?;
+            Ok(Response::new(batches::reply_message(&reply)))
         }
-        Ok(Response::new(visible))
-    }
 
-    async fn erase_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsNodes> {
-        let call = CallContext::from_metadata(request.metadata());
-        let query = request.into_inner();
-        self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
-        let command = RemittanceTextsRequest::Erase(query);
-        Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
+        async fn list(&self, request: Request<wire::BatchQuery>) -> RpcReply<wire::BatchList> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(self.list_batches(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+        }
+
+        async fn standing(&self, request: Request<wire::StandingQuery>) -> RpcReply<wire::StandingList> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(self.list_standing(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+        }
+
+        async fn moved(&self, request: Request<wire::MovedQuery>) -> RpcReply<wire::MovedReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(self.moved_by(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+        }
+
+        async fn keep_texts(&self, request: Request<wire::TextsPiece>) -> RpcReply<wire::TextsNodes> {
+            let call = CallContext::from_metadata(request.metadata());
+            let chunk = request.into_inner();
+            self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
+            let command = RemittanceTextsRequest::Store(chunk);
+            Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
+        }
+
+        async fn read_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsPiece> {
+            let call = CallContext::from_metadata(request.metadata());
+            let query = request.into_inner();
+            Self::set_audit_subject(|| format!("texts of payment file {:x}", records::wide(query.key)));
+            if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
+                return Ok(Response::new(wire::TextsPiece::default()));
+            }
+            let chunk = self.context.router.read_texts_chunk(query, call.deadline).await;
+            Ok(Response::new(chunk.map_err(to_grpc_status)?))
+        }
+
+        async fn list_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::Ids> {
+            let call = CallContext::from_metadata(request.metadata());
+            Self::set_audit_subject(|| "which payment files have texts".to_owned());
+            let found = self.context.router.texts_keys(request.into_inner(), call.deadline).await;
+            if self.read_scope(Operation::ReadTransfers).is_none() {
+                return Ok(Response::new(found));
+            }
+            let mut visible = wire::Ids::default();
+            for key in found.ids {
+                if self.is_file_visible(Some(key), &call).await.map_err(to_grpc_status)? {
+                    visible.ids.push(key);
+                }
+            }
+            Ok(Response::new(visible))
+        }
+
+        async fn erase_texts(&self, request: Request<wire::TextsQuery>) -> RpcReply<wire::TextsNodes> {
+            let call = CallContext::from_metadata(request.metadata());
+            let query = request.into_inner();
+            self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
+            let command = RemittanceTextsRequest::Erase(query);
+            Ok(Response::new(self.context.router.apply_texts_on_all_nodes(&command, call.deadline).await))
+        }
     }
 }
 

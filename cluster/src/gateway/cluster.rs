@@ -17,209 +17,230 @@ use tonic::{Request, Response, Status};
 
 type RpcReply<T> = Result<Response<T>, Status>;
 
-#[tonic::async_trait]
-impl Cluster for Gateway {
-    async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
-        Ok(Response::new(self.context.status()))
-    }
+async_service! {
+    impl Cluster for Gateway {
+        async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
+            Ok(Response::new(self.context.status()))
+        }
 
-    async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
-        let (reply, findings) = self.context.health_with_findings().await;
-        Ok(fen_api::findings::response(reply, &findings))
-    }
+        async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {
+            let (reply, findings) = self.context.health_with_findings().await;
+            Ok(fen_api::findings::response(reply, &findings))
+        }
 
-    async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        self.context.bootstrap(request.into_inner(), call.deadline).await.map_err(to_grpc_status)?;
-        Ok(Response::new(wire::InitReply {}))
-    }
+        async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            self.context.bootstrap(request.into_inner(), call.deadline).await.map_err(to_grpc_status)?;
+            Ok(Response::new(wire::InitReply {}))
+        }
 
-    async fn transfer_leader(
-        &self,
-        request: Request<wire::TransferLeaderRequest>,
-    ) -> RpcReply<wire::TransferLeaderReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let message = request.into_inner();
-        let (group, to) = (GroupId(message.group), NodeId(message.to));
-        self.context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
-        self.record_operator_action(&format!("{}: leadership transfer to node {}", name(group.0), to.0));
-        Ok(Response::new(wire::TransferLeaderReply {}))
-    }
+        async fn transfer_leader(
+            &self,
+            request: Request<wire::TransferLeaderRequest>,
+        ) -> RpcReply<wire::TransferLeaderReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let message = request.into_inner();
+            let (group, to) = (GroupId(message.group), NodeId(message.to));
+            self.context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
+            self.record_operator_action(&format!("{}: leadership transfer to node {}", name(group.0), to.0));
+            Ok(Response::new(wire::TransferLeaderReply {}))
+        }
 
-    async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let (node, entry) = node_entry(request.into_inner());
-        self.change(&DirectoryChange::Join { node, entry }, &call).await
-    }
+        async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let (node, entry) = node_entry(request.into_inner());
+            self.change(&DirectoryChange::Join { node, entry }, &call).await
+        }
 
-    async fn replace_node(&self, request: Request<wire::ReplaceNodeRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let message = request.into_inner();
-        let (node, entry) = node_entry(message.node.unwrap_or_default());
-        self.change(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
-    }
+        async fn replace_node(
+            &self,
+            request: Request<wire::ReplaceNodeRequest>,
+        ) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let message = request.into_inner();
+            let (node, entry) = node_entry(message.node.unwrap_or_default());
+            self.change(&DirectoryChange::Replace { lost: message.lost, node, entry }, &call).await
+        }
 
-    async fn remove_node(&self, request: Request<wire::RemoveNodeRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let node = request.into_inner().node;
-        self.change(&DirectoryChange::Remove { node }, &call).await
-    }
+        async fn remove_node(
+            &self,
+            request: Request<wire::RemoveNodeRequest>,
+        ) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let node = request.into_inner().node;
+            self.change(&DirectoryChange::Remove { node }, &call).await
+        }
 
-    async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let (node, entry) = node_entry(request.into_inner());
-        self.change(&DirectoryChange::Readdress { node, entry }, &call).await
-    }
+        async fn move_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let (node, entry) = node_entry(request.into_inner());
+            self.change(&DirectoryChange::Readdress { node, entry }, &call).await
+        }
 
-    async fn move_replica(&self, request: Request<wire::MoveReplicaRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let wire::MoveReplicaRequest { group, from, to } = request.into_inner();
-        self.change(&DirectoryChange::Move { group, from, to }, &call).await
-    }
+        async fn move_replica(
+            &self,
+            request: Request<wire::MoveReplicaRequest>,
+        ) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let wire::MoveReplicaRequest { group, from, to } = request.into_inner();
+            self.change(&DirectoryChange::Move { group, from, to }, &call).await
+        }
 
-    async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let wire::AddShardRequest { group, nodes, from } = request.into_inner();
-        self.change(&DirectoryChange::AddShard { group, nodes, from }, &call).await
-    }
+        async fn add_shard(&self, request: Request<wire::AddShardRequest>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let wire::AddShardRequest { group, nodes, from } = request.into_inner();
+            self.change(&DirectoryChange::AddShard { group, nodes, from }, &call).await
+        }
 
-    async fn cancel_split(&self, request: Request<wire::CancelSplitRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let group = request.into_inner().shard;
-        self.change(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
-    }
+        async fn cancel_split(
+            &self,
+            request: Request<wire::CancelSplitRequest>,
+        ) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let group = request.into_inner().shard;
+            self.change(&DirectoryChange::Split { group, change: SplitChange::Cancel }, &call).await
+        }
 
-    async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let change = match request.into_inner().action() {
-            wire::RebalanceAction::Run => BalancerChange::Run,
-            wire::RebalanceAction::Pause => BalancerChange::Pause,
-            wire::RebalanceAction::Resume => BalancerChange::Resume,
-            wire::RebalanceAction::Unspecified => {
-                return Err(to_grpc_status(ServeError::Rejected(
-                    "action: must be run, pause or resume".to_owned(),
-                )));
+        async fn rebalance(&self, request: Request<wire::RebalanceRequest>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let change = match request.into_inner().action() {
+                wire::RebalanceAction::Run => BalancerChange::Run,
+                wire::RebalanceAction::Pause => BalancerChange::Pause,
+                wire::RebalanceAction::Resume => BalancerChange::Resume,
+                wire::RebalanceAction::Unspecified => {
+                    return Err(to_grpc_status(ServeError::Rejected(
+                        "action: must be run, pause or resume".to_owned(),
+                    )));
+                }
+            };
+            self.change(&DirectoryChange::Balancer(change), &call).await
+        }
+
+        async fn get_rebalance_plan(
+            &self,
+            request: Request<wire::RebalancePlanRequest>,
+        ) -> RpcReply<wire::RebalancePlan> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(self.context.rebalance_plan(call.deadline).await.map_err(to_grpc_status)?))
+        }
+
+        async fn get_plan(&self, request: Request<wire::PlanRequest>) -> RpcReply<wire::PlanReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(self.context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
+        }
+
+        async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
+            // Auditing a large book is slow, so ignore the caller's usual timeout.
+            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
+            let (reply, findings) = Self::verify(self, &call).await.map_err(to_grpc_status)?;
+            Ok(fen_api::findings::response(reply, &findings))
+        }
+
+        async fn verify_loans(
+            &self,
+            request: Request<wire::VerifyLoansRequest>,
+        ) -> RpcReply<wire::VerifyLoansReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let reply = Self::verify_loans(self, request.into_inner(), &call).await;
+            Ok(Response::new(reply.map_err(to_grpc_status)?))
+        }
+
+        async fn archive(&self, request: Request<wire::ArchiveRequest>) -> RpcReply<wire::ArchiveReply> {
+            // Copying is slow. Work that does not finish within this call continues, and the next call reports
+            // it.
+            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
+            let query = ShardQuery::Archive(request.into_inner());
+            Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
+        }
+
+        async fn archive_to(&self, request: Request<wire::ArchiveToRequest>) -> RpcReply<wire::ArchiveReply> {
+            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
+            let query = ShardQuery::ArchiveTo(request.into_inner());
+            Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
+        }
+
+        async fn releases(&self, _request: Request<wire::ReleasesRequest>) -> RpcReply<wire::ReleasesReply> {
+            Ok(Response::new(wire::ReleasesReply { nodes: self.context.releases().await }))
+        }
+
+        async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
+            self.context.upgrade((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
+            self.record_operator_action("behaviour version upgrade activated");
+            Ok(Response::new(wire::ChangeReply {}))
+        }
+
+        async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
+            let node = request.into_inner().node;
+            if node != self.context.node.0 {
+                return Err(to_grpc_status(ServeError::Rejected(format!(
+                    "this is {}, not node {node}",
+                    self.context.node
+                ))));
             }
-        };
-        self.change(&DirectoryChange::Balancer(change), &call).await
-    }
-
-    async fn get_rebalance_plan(
-        &self,
-        request: Request<wire::RebalancePlanRequest>,
-    ) -> RpcReply<wire::RebalancePlan> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(self.context.rebalance_plan(call.deadline).await.map_err(to_grpc_status)?))
-    }
-
-    async fn get_plan(&self, request: Request<wire::PlanRequest>) -> RpcReply<wire::PlanReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(self.context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
-    }
-
-    async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
-        // Auditing a large book is slow, so ignore the caller's usual timeout.
-        let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-        let (reply, findings) = Self::verify(self, &call).await.map_err(to_grpc_status)?;
-        Ok(fen_api::findings::response(reply, &findings))
-    }
-
-    async fn verify_loans(
-        &self,
-        request: Request<wire::VerifyLoansRequest>,
-    ) -> RpcReply<wire::VerifyLoansReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let reply = Self::verify_loans(self, request.into_inner(), &call).await;
-        Ok(Response::new(reply.map_err(to_grpc_status)?))
-    }
-
-    async fn archive(&self, request: Request<wire::ArchiveRequest>) -> RpcReply<wire::ArchiveReply> {
-        // Copying is slow. Work that does not finish within this call continues, and the next call reports
-        // it.
-        let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-        let query = ShardQuery::Archive(request.into_inner());
-        Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
-    }
-
-    async fn archive_to(&self, request: Request<wire::ArchiveToRequest>) -> RpcReply<wire::ArchiveReply> {
-        let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-        let query = ShardQuery::ArchiveTo(request.into_inner());
-        Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
-    }
-
-    async fn releases(&self, _request: Request<wire::ReleasesRequest>) -> RpcReply<wire::ReleasesReply> {
-        Ok(Response::new(wire::ReleasesReply { nodes: self.context.releases().await }))
-    }
-
-    async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
-        self.context.upgrade((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
-        self.record_operator_action("behaviour version upgrade activated");
-        Ok(Response::new(wire::ChangeReply {}))
-    }
-
-    async fn restart(&self, request: Request<wire::RestartRequest>) -> RpcReply<wire::RestartReply> {
-        let node = request.into_inner().node;
-        if node != self.context.node.0 {
-            return Err(to_grpc_status(ServeError::Rejected(format!(
-                "this is {}, not node {node}",
-                self.context.node
-            ))));
+            if let Some(Err(error)) = self.context.config_file.get().map(|file| crate::Config::read(file)) {
+                return Err(to_grpc_status(ServeError::Rejected(format!(
+                    "node {node} was not restarted because its configuration cannot be read; if the \
+                     configuration requires a newer release, restart the node manually: {error}"
+                ))));
+            }
+            self.record_operator_action(&format!("node {node} is restarting"));
+            self.context.restart.notify_one();
+            Ok(Response::new(wire::RestartReply {}))
         }
-        if let Some(Err(error)) = self.context.config_file.get().map(|file| crate::Config::read(file)) {
-            return Err(to_grpc_status(ServeError::Rejected(format!(
-                "node {node} was not restarted because its configuration cannot be read; if the \
-                 configuration requires a newer release, restart the node manually: {error}"
-            ))));
+
+        async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let accept_data_loss = fen_api::accepts_data_loss(&request);
+            Self::promote(self, request.into_inner(), accept_data_loss, &call).await?;
+            Ok(Response::new(wire::ChangeReply {}))
         }
-        self.record_operator_action(&format!("node {node} is restarting"));
-        self.context.restart.notify_one();
-        Ok(Response::new(wire::RestartReply {}))
-    }
 
-    async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let accept_data_loss = fen_api::accepts_data_loss(&request);
-        Self::promote(self, request.into_inner(), accept_data_loss, &call).await?;
-        Ok(Response::new(wire::ChangeReply {}))
-    }
-
-    async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ChangeReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        Self::fence(self, request.into_inner(), &call).await?;
-        Ok(Response::new(wire::ChangeReply {}))
-    }
-
-    async fn list_lost(&self, request: Request<wire::LostRequest>) -> RpcReply<wire::LostReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(self.lost_changes(request.into_inner(), &call).await.map_err(to_grpc_status)?))
-    }
-
-    async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
-        let call = CallContext::from_metadata(request.metadata());
-        let json = request.into_inner().json;
-        if let Ok(request) = serde_json::from_str(&json) {
-            let json = Box::pin(self.diagnose(request)).await.map_err(to_grpc_status)?;
-            return Ok(Response::new(wire::AccessReply { json }));
+        async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ChangeReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            Self::fence(self, request.into_inner(), &call).await?;
+            Ok(Response::new(wire::ChangeReply {}))
         }
-        Box::pin(Self::access(self, &json, &call)).await
-    }
 
-    async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
-        // Checkpointing a large book is slow. A retry finds the checkpoints nearly finished.
-        let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-        Ok(Response::new(Self::begin_backup(self, &call).await.map_err(to_grpc_status)?))
-    }
+        async fn list_lost(&self, request: Request<wire::LostRequest>) -> RpcReply<wire::LostReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(self.lost_changes(request.into_inner(), &call).await.map_err(to_grpc_status)?))
+        }
 
-    async fn read_backup(&self, request: Request<wire::BackupPieceRequest>) -> RpcReply<wire::BackupPiece> {
-        let call = CallContext::from_metadata(request.metadata());
-        Ok(Response::new(Self::read_backup(self, request.into_inner(), &call).await.map_err(to_grpc_status)?))
-    }
+        async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
+            let call = CallContext::from_metadata(request.metadata());
+            let json = request.into_inner().json;
+            if let Ok(request) = serde_json::from_str(&json) {
+                let json = Box::pin(self.diagnose(request)).await.map_err(to_grpc_status)?;
+                return Ok(Response::new(wire::AccessReply { json }));
+            }
+            Box::pin(Self::access(self, &json, &call)).await
+        }
 
-    async fn note_backup(&self, request: Request<wire::BackupTakenRequest>) -> RpcReply<wire::BackupNoted> {
-        self.context.health.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
-        Ok(Response::new(wire::BackupNoted {}))
+        async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
+            // Checkpointing a large book is slow. A retry finds the checkpoints nearly finished.
+            let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
+            Ok(Response::new(Self::begin_backup(self, &call).await.map_err(to_grpc_status)?))
+        }
+
+        async fn read_backup(
+            &self,
+            request: Request<wire::BackupPieceRequest>,
+        ) -> RpcReply<wire::BackupPiece> {
+            let call = CallContext::from_metadata(request.metadata());
+            Ok(Response::new(
+                Self::read_backup(self, request.into_inner(), &call).await.map_err(to_grpc_status)?,
+            ))
+        }
+
+        async fn note_backup(
+            &self,
+            request: Request<wire::BackupTakenRequest>,
+        ) -> RpcReply<wire::BackupNoted> {
+            self.context.health.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
+            Ok(Response::new(wire::BackupNoted {}))
+        }
     }
 }
 

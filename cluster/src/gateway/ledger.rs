@@ -50,6 +50,8 @@ service! {
         get_day_end_status(DayEndStatusRequest) -> DayEndStatus: |gateway, _query, call| gateway.reachable_day_end_status(call), as reports::day_end_message;
     }
 
+    type FeedStream = Pin<Box<dyn Stream<Item = Result<wire::FeedPage, Status>> + Send>>;
+
     async fn create_accounts(
         &self,
         request: Request<wire::CreateAccountsRequest>,
@@ -153,8 +155,6 @@ service! {
         let not_found = || Status::not_found(format!("loan {} does not exist", records::wide(query.loan_id)));
         Ok(Self::read_response(statement.ok_or_else(not_found)?, &call))
     }
-
-    type FeedStream = Pin<Box<dyn Stream<Item = Result<wire::FeedPage, Status>> + Send>>;
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {
         let statement = Self::start_change_feed(self, &request.into_inner()).map_err(to_grpc_status)?;
