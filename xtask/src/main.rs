@@ -19,7 +19,9 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              tests the packages that differ from BASE (default: the merge base with origin/main), and their dependents
        cargo xtask lint      checks formatting, runs clippy and builds the API docs of every package, as CI does
        cargo xtask check     runs lint, then test (all of CI: .ci/run)
-       cargo xtask install   installs the Debian packages that the optional features and the end-to-end tests need
+       cargo xtask install [--libraries]
+                             installs the Debian packages that the optional features and the end-to-end tests need, or
+                             only the libraries that the build needs
        cargo xtask fix       formats the code and applies clippy's suggestions
        cargo xtask bless     regenerates the expected output of the golden scripts, then runs them on every form of the
                              ledger; review the diff like code
@@ -488,6 +490,7 @@ fn main() -> ExitCode {
     let result = match task {
         "test" => test(rest),
         "lint" => lint(),
+        "install" if rest == ["--libraries"] => install_kafka_client(),
         "install" => install(),
         "check" => lint().and_then(|()| tests::run(CARGO_TEST_ARGUMENTS, None)),
         "fix" => run_steps(AUTO_FIX_STEPS),
