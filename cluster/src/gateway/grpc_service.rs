@@ -4,7 +4,7 @@
 ///
 /// That attribute adds lifetime bounds to each method. The compiler does not cache proofs that are made under
 /// such bounds, so every method would prove again that the whole node is `Send` and `Sync`, which takes a fifth
-/// of this crate's build time. Here each body is compiled in a method without bounds.
+/// of the time to check this crate. Here each body is compiled in a method without bounds.
 macro_rules! async_service {
     (impl $service:ident for $server:ident {
         $(type $name:ident = $type:ty;)*

@@ -267,7 +267,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     // A node that has lost its data directory is not accepted under its old identity.
     nodes.kill(5);
     std::fs::remove_dir_all(nodes.directory().join("node-5")).unwrap();
-    // It exits, at startup or later, if a peer first reports that its log used to be longer.
+    // It exits, at startup or later, if a peer first reports entries that its log lacks.
     let mut has_exited = !nodes.try_start(5, &[], &[]);
     wait_until("its peers should reject it", async || {
         has_exited = has_exited || nodes.has_failed(5);

@@ -16,6 +16,7 @@ from __future__ import annotations
 import argparse
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -63,6 +64,9 @@ def site_of(fault: dict[str, Any], text: str) -> str:
     place: str = fault.get("before", "") + fault["right"] + fault.get("after", "")
     if text.count(place) != 1:
         sys.exit(f"{fault['name']}: {fault['file']} has `{place}` {text.count(place)} times, expected once")
+    before, _, after = text.partition(place)
+    if any(re.fullmatch(r"\w\w", edge) for edge in (before[-1:] + place[:1], place[-1:] + after[:1])):
+        sys.exit(f"{fault['name']}: in {fault['file']}, `{place}` starts or ends inside an identifier")
     return place
 
 
