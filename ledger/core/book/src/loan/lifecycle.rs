@@ -360,6 +360,8 @@ impl<'a> LoanLifecycle<'a> {
     /// Applies a draw, and returns the amounts that were withheld from it or paid from an overpayment.
     fn disburse(&mut self, amount: Money, on: Day) -> Result<Parts, LoanStatus> {
         self.check_drawable()?;
+        // After a newer, backdated event, an older draw has no original result to keep.
+        self.event_behaviour = self.event_behaviour.max(self.posting_behaviour);
         if !self.outstanding().principal.is_positive() {
             self.watched = None;
             self.fee_schedules.clear();

@@ -14,7 +14,7 @@ use fen_book::loan::product::Product;
 use fen_book::loan::row::{Row, RowKind};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
-use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, Rate, RateBasis};
+use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, PeriodUnit, Rate, RateBasis};
 
 /// The tolerance for amounts that are rounded in different places, in minor units.
 pub(crate) const ROUNDING_TOLERANCE: i128 = 3;
@@ -227,11 +227,8 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     if step.is_any_op_today(&["reschedule"]) && is_prepaid_bullet {
         require!(change <= ROUNDING_TOLERANCE, "the settlement amount rose by {change}");
     } else if step.is_any_op_today(&["reschedule"]) {
-        // A day of a whole period and a day of a prorated one differ by the lengths of the months.
         let is_by_period = step.product.terms.accrual == Some(Accrual::PerPeriod);
-        let accrued = before.accrued.max(after.accrued).get()
-            + (before.paid.interest - interest_paid_on_due_rows(before)).get();
-        let proration = if is_by_period { accrued / 6 } else { 0 };
+        let proration = if is_by_period { month_length_effect(before, after) } else { 0 };
         let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest() + proration;
         require!(change.abs() <= tolerance, "the settlement amount changed by {change}");
     } else if step.operation.is_none()
@@ -260,6 +257,22 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
         require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
     }
     Ok(())
+}
+
+/// Returns the most by which prorating the current period can change the interest of its past days. A month's interest
+/// is spread over 28 to 31 days, or over the days of a whole period whose dates a holiday has moved.
+fn month_length_effect(before: &LoanView, after: &LoanView) -> i128 {
+    let days_per_month = |view: &LoanView| {
+        let row = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of)?;
+        let span = row.span?;
+        let months = span.charged.filter(|period| period.unit == PeriodUnit::Month)?.every;
+        Some(i128::from(span.from.days_until(span.due)) / i128::from(months))
+    };
+    let lengths = || [before, after].into_iter().filter_map(days_per_month);
+    let (shortest, longest) = (lengths().fold(28, Ord::min), lengths().fold(31, Ord::max));
+    let accrued =
+        before.accrued.max(after.accrued) + before.paid.interest - interest_paid_on_due_rows(before);
+    accrued.get() * (longest - shortest) / shortest
 }
 
 fn interest_paid_on_due_rows(view: &LoanView) -> Money {
