@@ -14,6 +14,7 @@ use super::position::position;
 use super::product::Product;
 use super::record::Loan;
 use super::register::to_usize;
+use super::row::{Row, RowKind};
 use super::share::bank_share;
 use super::status::LoanStatus;
 use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
@@ -22,6 +23,9 @@ use crate::behaviour::Behaviour;
 use crate::quantity::LedgerCode;
 use core::fmt;
 use fen_terms::Day;
+
+const INTEREST_INCOME: &str = "interest income";
+const UNPAID_INCOME: &str = "income during non-accrual";
 
 /// An amount of a loan that differs from its correct value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -97,15 +101,24 @@ impl Loans {
                     let pairs = pairs.zip(compared_amounts(&corrected, product, as_of));
                     let compare =
                         |((name, posted), (_, correct))| LoanAmountDiscrepancy { name, posted, correct };
-                    differences.extend(pairs.map(compare));
+                    let recalculated: Vec<_> = pairs.map(compare).filter(is_different).collect();
+                    // The recalculation gives the exact amount, so the bound would report it twice.
+                    if recalculated.iter().any(|difference| difference.name == INTEREST_INCOME) {
+                        differences.retain(|difference| difference.name != UNPAID_INCOME);
+                    }
+                    differences.extend(recalculated);
                 }
                 Err(status) => rejection = Some(status),
             }
         }
-        differences.retain(|difference| difference.posted != difference.correct);
+        differences.retain(is_different);
         let is_found = !differences.is_empty() || rejection.is_some();
         is_found.then_some(LoanFinding { loan_id: loan.id, ledger: product.ledger, differences, rejection })
     }
+}
+
+fn is_different(amount: &LoanAmountDiscrepancy) -> bool {
+    amount.posted != amount.correct
 }
 
 /// Compares the posted position of a loan on the balance sheet with what the borrower owes and has paid.
@@ -124,14 +137,51 @@ fn ledger_differences(
         difference("principal", posted[Role::Principal], bank_share(owed.principal, &product.funders)),
         difference("penalties receivable", posted[Role::PenaltyReceivable], owed.penalties),
     ];
-    if product.classes.is_non_accrual(state.days_past_due(as_of)) {
-        let cleared: Parts = state.rows.iter().map(|row| row.paid + row.waived).sum();
-        let subsidy: Money = state.rows.iter().map(|row| row.subsidised).sum();
+    if state.written_off_on.is_none() {
+        // The general ledger books the current instalment's fee on its due date.
+        let current = state.current_instalment_index(as_of).and_then(|index| state.rows.get(index));
+        let fees = owed.fees - current.map_or(Money::ZERO, |row| row.fees_deferred(as_of).0);
+        differences.push(difference("fees receivable", posted[Role::FeeReceivable], fees));
+    }
+    let interest = posted[Role::InterestReceivable];
+    let billed = unpaid(state, |row| row.due_on <= as_of).interest;
+    let arrears = unpaid(state, |row| row.due_on > as_of && row.kind == RowKind::Arrears).interest;
+    // Each funder's share is rounded on running totals.
+    let rounding = Money::new(i128::try_from(product.funders.len()).unwrap_or(0));
+    // Rescheduled arrears are a receivable before they are due only if they are in suspense.
+    let [lowest, highest] = [billed, billed + arrears].map(|amount| bank_share(amount, &product.funders));
+    if interest < lowest - rounding || interest > highest + rounding {
+        differences.push(difference("interest receivable", interest, interest.max(lowest).min(highest)));
+    }
+    if state.is_settled_early {
+        differences.push(difference(
+            "interest owed after settlement",
+            state.outstanding().interest,
+            Money::ZERO,
+        ));
+    }
+    if let Some(income_max) = income_max(state, product, as_of) {
         let income = -(posted[Role::InterestIncome] + posted[Role::PenaltyIncome]);
-        let income_max = cleared.interest + cleared.penalties + subsidy;
-        differences.push(difference("income during non-accrual", income, income.min(income_max)));
+        differences.push(difference(UNPAID_INCOME, income, income.min(income_max)));
     }
     differences
+}
+
+fn unpaid(state: &LoanLifecycle<'_>, is_included: impl Fn(&&Row) -> bool) -> Parts {
+    state.rows.iter().filter(is_included).map(Row::outstanding).sum()
+}
+
+/// Returns the highest income from interest and penalties that L4 allows, if the loan is in non-accrual or was written
+/// off in non-accrual. A restructured loan accrues income again, so only its recalculation can check it.
+fn income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Money> {
+    let days_at_write_off = state.written_off_on.and_then(|on| {
+        let oldest = state.rows.iter().find(|row| row.written_off.total().is_positive())?;
+        u32::try_from(oldest.due_on.days_until(on)).ok()
+    });
+    let days = state.days_past_due(as_of).max(days_at_write_off.unwrap_or(0));
+    let cleared: Parts = state.rows.iter().map(|row| row.paid + row.waived).sum();
+    let subsidy: Money = state.rows.iter().map(|row| row.subsidised).sum();
+    product.classes.is_non_accrual(days).then(|| cleared.interest + cleared.penalties + subsidy)
 }
 
 /// Returns the amounts that a corrected rule can change.
@@ -142,7 +192,7 @@ fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     [
         ("settlement amount", state.payoff(as_of)),
         ("total still to pay", state.outstanding().total()),
-        ("interest income", accruals.as_of(as_of) - position[Role::InterestIncome]),
+        (INTEREST_INCOME, accruals.as_of(as_of) - position[Role::InterestIncome]),
         ("penalty income", -position[Role::PenaltyIncome]),
         ("suspense", -position[Role::Suspense]),
         ("write-off expense", position[Role::WrittenOff]),

@@ -28,6 +28,7 @@ use super::deferred_fee::FeeAmortisation;
 use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviours;
 use super::money::{Component, Money, Parts};
+use super::rate_reversal::PlanBeforeRateChange;
 use super::row::{Row, RowKind};
 use super::sale::SalePrice;
 use super::status::LoanStatus;
@@ -192,6 +193,8 @@ pub struct LoanLifecycle<'a> {
     pub(super) fee_schedules: Vec<FeeAmortisation>,
     /// The first day that a row's `interest_settled` covers, by row key, where its subsidy depends on that.
     pub(super) accrued_since: BTreeMap<u32, Day>,
+    /// Present while the latest events are changes of rate.
+    pub(super) plan_before_rate_change: Option<PlanBeforeRateChange>,
     pub(super) next_key: u32,
 }
 
@@ -273,6 +276,7 @@ impl<'a> LoanLifecycle<'a> {
             sale_price: None,
             fee_schedules: Vec::new(),
             accrued_since: BTreeMap::new(),
+            plan_before_rate_change: None,
             next_key: 0,
         }
     }
@@ -294,6 +298,9 @@ impl<'a> LoanLifecycle<'a> {
         self.posting_behaviour = self.posting_behaviour.max(self.event_behaviour);
         self.finalise_instalments_before(on);
         self.mark_unpaid_rows(on);
+        if !matches!(event.kind, EventKind::ChangeRate { .. }) {
+            self.plan_before_rate_change = None;
+        }
         let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
         let is_repayment = matches!(event.kind, EventKind::Repay { .. } | EventKind::Prepay { .. });

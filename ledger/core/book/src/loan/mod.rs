@@ -49,6 +49,7 @@ pub mod product;
 mod product_codec;
 pub mod product_status;
 pub mod quote;
+mod rate_reversal;
 mod rational;
 mod recognition;
 pub(crate) mod record;

@@ -261,6 +261,7 @@ impl LoanLifecycle<'_> {
         self.fix_billed_subsidies(on);
         self.keep_interest_of_repaid_balance(on);
         self.keep_subsidy_rate_of_fixed_day(on);
+        self.save_plan_before_rate_change(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
@@ -271,10 +272,13 @@ impl LoanLifecycle<'_> {
         }
         self.switch_bullet_to_daily();
         let first = self.first_due_after(on);
-        if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet {
-            self.recalculate_flat_interest(first);
-        } else {
-            self.solve_instalment_levels(first, rate)?;
+        if !self.restore_plan_if_rate_is_reversed() {
+            if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet
+            {
+                self.recalculate_flat_interest(first);
+            } else {
+                self.solve_instalment_levels(first, rate)?;
+            }
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())

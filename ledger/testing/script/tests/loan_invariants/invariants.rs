@@ -14,7 +14,7 @@ use fen_book::loan::product::Product;
 use fen_book::loan::row::{Row, RowKind};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
-use fen_terms::{Accrual, Amortisation, Day, InterestMethod, Percent, PeriodUnit, Rate, RateBasis};
+use fen_terms::{Accrual, Amortisation, Day, DayCount, InterestMethod, Percent, PeriodUnit, Rate, RateBasis};
 
 /// The tolerance for amounts that are rounded in different places, in minor units.
 pub(crate) const ROUNDING_TOLERANCE: i128 = 3;
@@ -47,16 +47,18 @@ macro_rules! require {
 pub(crate) type Invariant = (&'static str, fn(&Transition<'_>) -> Check);
 
 /// The invariants that relate two states. L8 is checked at disbursement, and the recovery of L7 at the end.
-pub(crate) const INVARIANTS: [Invariant; 12] = [
+pub(crate) const INVARIANTS: [Invariant; 14] = [
     ("L1", views_agree_with_ledger),
     ("L1", settled_loan_stays_settled),
     ("L2", past_is_fixed),
+    ("L2", funders_keep_their_share),
     ("L3", past_days_are_charged_once),
     ("L3", future_days_are_charged_once),
     ("L3", flat_draw_pays_for_its_days),
     ("L4", no_income_without_cause),
     ("L4", interest_income_is_not_negative),
     ("L5", only_repayment_cures),
+    ("L5", concession_starts_watch_period),
     ("L6", terms_stay_within_product),
     ("L6", maturity_stays_within_product),
     ("L7", write_off_takes_what_is_owed),
@@ -157,8 +159,11 @@ fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
     require!(ledger[Role::PenaltyReceivable] == owed.penalties, "penalties: {owed:?}, {ledger:?}");
     let fees = owed.fees - current_instalment_fee(view);
     require!(ledger[Role::FeeReceivable] == fees, "fees: {owed:?}, {ledger:?}");
-    // The ledger accrues the subsidy too, and accrues nothing in non-accrual.
-    if step.product.subsidy.is_none() && !view.standing.is_non_accrual {
+    require!(portfolio.open.provision == -ledger[Role::Provision], "the portfolio has {:?}", portfolio.open);
+    if view.standing.is_non_accrual {
+        let accrued = ledger[Role::InterestAccrued];
+        require!(accrued.is_zero() || !is_owed, "{accrued:?} is accrued in non-accrual");
+    } else {
         let booked = (ledger[Role::InterestReceivable] + ledger[Role::InterestAccrued]).get();
         let shown = bank_share(step.product, owed.interest - view.interest_paid_in_advance());
         let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest();
@@ -170,10 +175,20 @@ fn views_agree_with_ledger(step: &Transition<'_>) -> Check {
         let may_save_less = is_settled || step.product.terms.amortisation == Some(Amortisation::Bullet);
         let is_free = free_until(step.after) > Some(view.as_of);
         let saving_min = if may_save_less || is_free { 0 } else { saving };
-        let is_equal = (saving_min - tolerance..=saving + tolerance).contains(&(booked - shown));
+        // The ledger accrues the subsidy too.
+        let excess_max = saving + unbilled_subsidy_max(view);
+        let is_equal = (saving_min - tolerance..=excess_max + tolerance).contains(&(booked - shown));
         require!(is_equal, "interest: shown {shown}, ledger {booked}, saved by advance payments {saving}");
     }
     Ok(())
+}
+
+/// Returns the subsidy of the future rows, up to the first instalment that bills interest.
+fn unbilled_subsidy_max(view: &LoanView) -> i128 {
+    let future = || view.rows.iter().filter(|row| row.due_on > view.as_of);
+    let billing = future().find(|row| row.kind == RowKind::Instalment && row.due.interest.is_positive());
+    let is_started = |row: &&Row| row.kind == RowKind::Arrears || Some(row.key) == billing.map(|row| row.key);
+    future().filter(is_started).map(|row| row.subsidised.get()).sum()
 }
 
 fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
@@ -211,6 +226,18 @@ fn past_is_fixed(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
+/// A rescheduling changes a funder's balance only by reallocating an advance payment or by billing a subsidy.
+fn funders_keep_their_share(step: &Transition<'_>) -> Check {
+    let received = |state: &Observation| (state.view.paid, state.ledger[Role::SubsidyReceivable]);
+    if step.is_any_op_today(&["reschedule"]) && received(step.before) == received(step.after) {
+        for role in (0..step.product.funders.len()).filter_map(Role::funder) {
+            let (was, is) = (step.before.ledger[role], step.after.ledger[role]);
+            require!(was == is, "the balance of {role:?} changed from {was:?} to {is:?}");
+        }
+    }
+    Ok(())
+}
+
 /// A rescheduling does not change what the days so far have cost, and closing days adds their interest once.
 fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     let (before, after) = (&step.before.view, &step.after.view);
@@ -238,11 +265,12 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     {
         let cost = change + (after.paid.total() - before.paid.total()).get();
         let days = before.as_of.days_until(after.as_of);
-        // No product charges more than 1.5 times the rate, and a month has at least 28 days.
         // The day-end may have repriced the loan.
         let at_both_rates =
             |amount, days| [before, after].map(|view| interest(view, amount, days)).into_iter();
-        let cost_max = at_both_rates(before.outstanding.principal, days).max().unwrap() * 17 / 10;
+        let cost_max = at_both_rates(before.outstanding.principal, days).max().unwrap()
+            * cost_percent_max(step.product)
+            / 100;
         let in_time = after.rows.iter().filter(|row| row.due_on >= after.as_of);
         let in_time = in_time.map(|row| row.outstanding().principal - row.credited_open()).sum();
         let borrower_percent = if step.product.subsidy.is_some() { 42 } else { 85 };
@@ -257,6 +285,18 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
         require!(is_within, "{days} days cost {cost}, not {cost_min} to {cost_max}");
     }
     Ok(())
+}
+
+/// Returns the highest cost of a day, in percent of the simple interest at 360 days a year.
+fn cost_percent_max(product: &Product) -> i128 {
+    let is_actual = matches!(product.terms.day_count, Some(DayCount::Actual360 | DayCount::Actual365));
+    if product.terms.accrual != Some(Accrual::Daily) || !is_actual {
+        // No product charges more than 1.5 times the rate, and a month can be shorter than 30 days.
+        return 170;
+    }
+    let percent =
+        |multiple: Percent| i128::from(multiple.numerator()) * 100 / i128::from(multiple.denominator());
+    product.penalty_multiple.map_or(100, percent).max(100) + 1
 }
 
 /// Returns the most by which prorating the current period can change the interest of its past days. A month's interest
@@ -436,12 +476,30 @@ fn only_repayment_cures(step: &Transition<'_>) -> Check {
     Ok(())
 }
 
+fn concession_starts_watch_period(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    let is_eased = exceeds(before.rate.percent, after.rate.percent)
+        || last_due_date(after) > last_due_date(before)
+        || after.standing.days_past_due < before.standing.days_past_due;
+    let is_concession =
+        step.is_any_op_today(&["waive_debt"]) || (is_eased && step.is_any_op_today(&["reschedule", "waive"]));
+    if is_concession && before.standing.days_past_due > 0 && after.outstanding.principal.is_positive() {
+        require!(after.watched_until.is_some(), "a concession to an overdue borrower is not watched");
+    }
+    Ok(())
+}
+
+fn last_due_date(view: &LoanView) -> Option<Day> {
+    view.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).max()
+}
+
+fn exceeds(one: Percent, other: Percent) -> bool {
+    u128::from(one.numerator()) * u128::from(other.denominator())
+        > u128::from(other.numerator()) * u128::from(one.denominator())
+}
+
 fn terms_stay_within_product(step: &Transition<'_>) -> Check {
     let (view, product) = (&step.after.view, step.product);
-    let exceeds = |one: Percent, other: Percent| {
-        u128::from(one.numerator()) * u128::from(other.denominator())
-            > u128::from(other.numerator()) * u128::from(one.denominator())
-    };
     let rate = view.rate.percent;
     let is_outside = product.rate.max.is_some_and(|max| exceeds(rate, max))
         || product.rate.min.is_some_and(|min| exceeds(min, rate));
@@ -453,6 +511,11 @@ fn terms_stay_within_product(step: &Transition<'_>) -> Check {
         is_bullet || product.periods.max.is_none_or(|max| left <= usize::from(max)),
         "{left} instalments"
     );
+    let sets_term = step.operation.is_some_and(|event| event.option("periods").is_some());
+    if sets_term && !is_bullet && step.is_any_op_today(&["reschedule"]) {
+        let total = view.rows.iter().filter(|row| row.kind == RowKind::Instalment).count();
+        require!(product.periods.min.is_none_or(|min| total >= usize::from(min)), "{total} instalments");
+    }
     Ok(())
 }
 
@@ -463,9 +526,7 @@ fn maturity_stays_within_product(step: &Transition<'_>) -> Check {
     };
     let names_date =
         step.operation.is_some_and(|event| event.option("to").or(event.option("first_due_on")).is_some());
-    let [before, after] = [step.before, step.after].map(|state| {
-        state.view.rows.iter().filter(|row| row.kind == RowKind::Instalment).map(|row| row.due_on).max()
-    });
+    let [before, after] = [step.before, step.after].map(|state| last_due_date(&state.view));
     if !step.is_any_op_today(&["reschedule"]) || !names_date || after <= before {
         return Ok(());
     }

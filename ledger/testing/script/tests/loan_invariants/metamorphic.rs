@@ -87,11 +87,10 @@ fn changes_that_cancel_out_change_nothing() {
                 assert_close(&loan, &before, 0);
             }
         }
-        // The instalments are solved again, so each may round differently, and the last takes the sum.
         for rate in [other_rate(&loan), rate] {
             assert_eq!(reschedule(&mut loan, vec![("rate", rate)]), LoanStatus::Created);
         }
-        assert_close(&loan, &before, 12);
+        assert_close(&loan, &before, 0);
     }
 }
 

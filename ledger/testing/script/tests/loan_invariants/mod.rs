@@ -4,8 +4,9 @@
 //! `FEN_LOAN_SEEDS=FIRST..END` runs that range of random sequences. `FEN_LOAN_TRIPLES=N` runs every `N`th
 //! triple, so 1 runs all of them. Seeds from 1,000,000 add waivers, sale prices and pricing rules,
 //! seeds from 2,000,000 also long deferrals and weekly loans, and seeds from 3,000,000 also grace periods,
-//! instalment fees, late fees and more events on due dates. Seeds from 10,000,000 draw their events from four kinds,
-//! and seeds from 20,000,000 use products that combine many rare rules.
+//! instalment fees, late fees and more events on due dates. Seeds from 7,000,000 add refunds and partial recoveries.
+//! Seeds from 10,000,000 instead draw their events from four kinds, and seeds from 20,000,000 use products that combine
+//! many rare rules.
 //! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod advance;
@@ -149,6 +150,11 @@ impl CheckedLoan {
         let book = &self.scenario.book;
         let errors = book.loans().audit(book.accounts());
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
+        // For an older loan, the review also reports what the earlier rules posted.
+        if after.loan.contract.behaviour == Behaviour::NEWEST {
+            let finding = self.scenario.book.loans().review_loans(self.scenario.book.accounts(), 0, 1).pop();
+            self.record("verify", finding.map_or(Ok(()), |finding| Err(finding.to_string())));
+        }
         self.was_settled |= after.view.outstanding.principal.is_zero();
         let new_rates =
             after.loan.events.iter().filter(|event| matches!(event.kind, EventKind::ChangeRate { .. }));
@@ -160,11 +166,10 @@ impl CheckedLoan {
     fn finish(mut self) -> Vec<Violation> {
         let script = &self.scenario.script;
         let is_written_off_only = !script.contains("charge-off") && script.contains("write-off");
-        if let Some(loss) =
-            self.state.view.given_up.filter(|loss| is_written_off_only && loss.parts.total().is_positive())
-        {
+        let unrecovered = self.state.view.given_up.map(|loss| loss.parts.total() - loss.recovered);
+        if let Some(unrecovered) = unrecovered.filter(|amount| is_written_off_only && amount.is_positive()) {
             let on = self.scenario.today;
-            let statuses = [loss.parts.total().get(), 1].map(|amount| {
+            let statuses = [unrecovered.get(), 1].map(|amount| {
                 self.submit(&Operation { op: "recover", amount: Some(amount), on, options: Vec::new() })
             });
             self.record("L7", everything_is_recoverable(statuses));
@@ -231,7 +236,7 @@ fn random_failure(seed: u64) -> Option<String> {
 
 #[test]
 fn invariants_hold_after_random_events() {
-    let seeds = seed_range("FEN_LOAN_SEEDS", "2999980..3000080");
+    let seeds = seed_range("FEN_LOAN_SEEDS", "6999950..7000050");
     let mut failures = 0;
     for seed in seeds.clone() {
         // A long search prints each failure at once, and continues after a panic.
@@ -280,13 +285,15 @@ fn seeded_steps(kinds: &[Kind], seed: u64) -> Vec<Step> {
 
 #[test]
 fn invariants_hold_after_ordered_triples_from_each_state() {
-    let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(787, |text| text.parse().unwrap());
-    let count = KINDS.len();
+    let stride = std::env::var("FEN_LOAN_TRIPLES").map_or(1_103, |text| text.parse().unwrap());
+    let all_kinds = [&KINDS[..], &[Kind::Overpay, Kind::Refund, Kind::Recover]].concat();
+    let count = all_kinds.len();
     let mut failures = Vec::new();
     for number in (0..STEPS_TO_EACH_STATE.len() * count.pow(3)).step_by(stride) {
-        let triple = [0, 1, 2].map(|place| KINDS[number / count.pow(place) % count]);
+        let triple = [0, 1, 2].map(|place| all_kinds[number / count.pow(place) % count]);
         let kinds = [STEPS_TO_EACH_STATE[number / count.pow(3)], &triple].concat();
         let steps = seeded_steps(&kinds, u64::try_from(number).unwrap());
+        // There are 27 kinds and 8 products, so each pair of kinds occurs with each product.
         failures.extend(
             minimized_failure(&example(number), &steps, NEWEST)
                 .map(|text| format!("triple {number}: {text}")),

@@ -66,6 +66,10 @@ pub(crate) enum Kind {
     /// A fee or penalty that is due up to half a year later.
     ChargeLater,
     WaiveFee,
+    /// Pays more than the settlement amount.
+    Overpay,
+    Refund,
+    Recover,
 }
 
 /// All kinds of events, and one day-end.
@@ -115,6 +119,9 @@ const FIRST_LONG_TERM_SEED: u64 = 2_000_000;
 /// The first seed that also uses grace on interest, instalment fees, late fees and more events on due dates.
 const FIRST_GRACE_SEED: u64 = 3_000_000;
 
+/// The seeds that also use overpayments, refunds and partial recoveries.
+const REFUND_SEEDS: std::ops::Range<u64> = 7_000_000..FIRST_SWARM_SEED;
+
 /// The first seed whose events are of only a few kinds.
 const FIRST_SWARM_SEED: u64 = 10_000_000;
 
@@ -124,7 +131,11 @@ const FIRST_RARE_RULES_SEED: u64 = 20_000_000;
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     if seed < FIRST_RARE_RULES_SEED {
-        return generate_sequence(seed);
+        let (setup, mut steps) = generate_sequence(seed);
+        if REFUND_SEEDS.contains(&seed) {
+            add_refunds_and_recoveries(&mut steps, &mut Rng(!seed));
+        }
+        return (setup, steps);
     }
     // Most defects need several rare rules at once, so this takes the candidate that has the most. Candidates keep the
     // seed's remainder by 3, which decides the behaviour version, and half of them are swarm seeds.
@@ -133,6 +144,21 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let candidates = (0..24).map(|_| generate_sequence(first + rng.next() % 2_000_000 * 3 + seed % 3));
     let (setup, _) = candidates.max_by_key(|(setup, _)| count_rare_rules(setup)).unwrap();
     (setup, generate_sequence(first + rng.next() % 2_000_000 * 3).1)
+}
+
+/// Turns half of the settlements into overpayments, and a third of the events after an overpayment or a write-off
+/// into the event that only such a loan accepts.
+fn add_refunds_and_recoveries(steps: &mut [Step], rng: &mut Rng) {
+    let mut follow_up = None;
+    for step in steps.iter_mut().filter(|step| !matches!(step.kind, Kind::Wait(_) | Kind::WaitUntilDue)) {
+        if step.kind == Kind::Settle && rng.one_in(2) {
+            (step.kind, follow_up) = (Kind::Overpay, Some(Kind::Refund));
+        } else if step.kind == Kind::WriteOff {
+            follow_up = Some(Kind::Recover);
+        } else if rng.one_in(3) {
+            step.kind = follow_up.unwrap_or(step.kind);
+        }
+    }
 }
 
 fn count_rare_rules(setup: &Setup) -> usize {
@@ -286,6 +312,9 @@ impl Step {
             Kind::RepayAhead => ("repay", Some(due + (payoff - due) * percent / 100), vec![]),
             Kind::Prepay => ("prepay", Some(due + (payoff - due) * percent / 100), vec![]),
             Kind::Settle => ("prepay", Some(payoff), vec![]),
+            Kind::Overpay => ("repay", Some(payoff + view.drawn.get() * percent / 1_000), vec![]),
+            Kind::Refund => ("refund", Some(view.overpaid.get() * rng.choose(&[40, 100]) / 100), vec![]),
+            Kind::Recover => ("recover", Some(view.given_up?.parts.total().get() * percent / 100), vec![]),
             Kind::Draw => ("disburse", Some(view.drawn.get() * percent / 100), vec![]),
             Kind::Charge => {
                 ("charge", Some(percent * 100), vec![("kind", rng.choose(&["fee", "penalty"]).into())])

@@ -67,6 +67,7 @@ impl CompactLoanState {
             sale_price: _,
             fee_schedules: _,
             accrued_since: _,
+            plan_before_rate_change: _,
             next_key: _,
         } = lifecycle;
         let [draw] = draws.as_slice() else { return None };
