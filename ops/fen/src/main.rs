@@ -76,6 +76,7 @@ mod decision;
 mod demo;
 mod deposit;
 mod dev;
+mod encoding;
 mod errors;
 mod exec;
 mod exit;

@@ -2,14 +2,15 @@
 
 use crate::books::LedgerArguments;
 use crate::customer;
+use crate::encoding::{describe_table_error, parse_encoding, with_encoding_remedy};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_customers::DetailField;
 use fen_screening::{
-    ListHit, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
+    ListError, ListHit, MATCH_SCORE, Name, PayeeMatch, SanctionsList, Screener, ScreeningOutcome, score,
 };
-use fen_tabular::{Table, TableConfig};
+use fen_tabular::{Table, TableConfig, TableError, TextEncoding};
 use serde_json::{Value, json};
 use std::fmt::Display;
 use std::fs::File;
@@ -53,6 +54,9 @@ enum ScreeningCommand {
         /// A CSV file with the columns `query` and `candidate`.
         #[arg(value_name = "PAIRS")]
         pairs: PathBuf,
+        /// The text's encoding, such as gb18030 [default: UTF-8, unless the file says otherwise].
+        #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+        encoding: Option<TextEncoding>,
     },
 }
 
@@ -61,6 +65,9 @@ struct ListArguments {
     /// A sanctions list of the UN, of OFAC or of the bank. Repeat the option for several lists.
     #[arg(long = "list", value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
+    /// The encoding of the bank's own CSV lists, such as gb18030 [default: UTF-8, unless the file says otherwise].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    encoding: Option<TextEncoding>,
 }
 
 fn file_error(path: &Path, error: impl Display) -> Failure {
@@ -71,7 +78,13 @@ impl ListArguments {
     fn load(&self) -> Result<Screener, Failure> {
         let read = |path: &PathBuf| {
             let file = std::fs::read(path).map_err(|error| file_error(path, error))?;
-            SanctionsList::parse(&file).map_err(|error| file_error(path, error))
+            SanctionsList::parse_with_encoding(&file, self.encoding).map_err(|error| {
+                if matches!(error, ListError::Encoding(_)) {
+                    file_error(path, with_encoding_remedy(error))
+                } else {
+                    file_error(path, error)
+                }
+            })
         };
         Screener::new(self.files.iter().map(read).collect::<Result<_, _>>()?)
             .map_err(|error| Failure::usage(error.to_string()))
@@ -123,7 +136,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
         ScreeningCommand::Check { name, lists } => check(name, lists, json),
         ScreeningCommand::Customers { lists, books } => screen_customers(lists, books, json),
-        ScreeningCommand::Compare { pairs } => compare(pairs),
+        ScreeningCommand::Compare { pairs, encoding } => compare(pairs, *encoding),
     }
 }
 
@@ -175,17 +188,21 @@ fn screen_customers(lists: &ListArguments, books: &LedgerArguments, json: bool) 
     Ok(if alerts.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-fn compare(path: &Path) -> Result<Exit, Failure> {
-    let config =
-        TableConfig { columns: vec!["query".to_owned(), "candidate".to_owned()], ..TableConfig::default() };
+fn compare(path: &Path, encoding: Option<TextEncoding>) -> Result<Exit, Failure> {
+    let table_error = |error: TableError| file_error(path, describe_table_error(&error));
+    let config = TableConfig {
+        encoding,
+        columns: vec!["query".to_owned(), "candidate".to_owned()],
+        ..TableConfig::default()
+    };
     let file = File::open(path).map_err(|error| file_error(path, error))?;
-    let mut table = Table::open(file, &config).map_err(|error| file_error(path, error))?;
+    let mut table = Table::open(file, &config).map_err(table_error)?;
     let [query, candidate] = ["query", "candidate"].map(|column| {
         let position = table.column(column).map_err(|error| file_error(path, error))?;
         position.ok_or_else(|| file_error(path, translate!("cli-screening-missing-column", column)))
     });
     let (query, candidate) = (query?, candidate?);
-    while let Some(row) = table.next_row().map_err(|error| file_error(path, error))? {
+    while let Some(row) = table.next_row().map_err(table_error)? {
         let score = score(&Name::new(row.cell(query)), &Name::new(row.cell(candidate)));
         let line = json!({"match": score >= MATCH_SCORE, "score": score, "payee": PayeeMatch::of(score)});
         print_stdout(&(line.to_string() + "\n"))?;

@@ -148,6 +148,23 @@ fn stop_file_refers_all_decisions() {
 }
 
 #[test]
+fn features_are_read_in_the_specified_encoding() {
+    let directory = tempfile::tempdir().unwrap();
+    let (model, file) = (example("scorecard.toml"), directory.path().join("applicants.csv"));
+    // Windows-1252, with a decimal comma.
+    let table = b"name;home;months_employed;instalments_to_income;late_payments\nM\xfcller;rent;12;0,1;0\n";
+    std::fs::write(&file, table).unwrap();
+    let score = ["model", "score", &model, "--features", text(&file), "--ignore", "name"];
+    let output = run(&score, b"");
+    let error = stderr_text(&output);
+    assert!(code(&output) == 1 && error.contains("not UTF-8") && error.contains("--encoding"), "{error}");
+
+    let output = run(&[&score[..], &["--encoding", "windows-1252"]].concat(), b"");
+    assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    assert!(stdout_text(&output).starts_with("line 2      425 "), "{}", stdout_text(&output));
+}
+
+#[test]
 fn invalid_files_are_rejected_with_a_remedy() {
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &str| {

@@ -5,6 +5,7 @@
 mod csv;
 mod xml;
 
+use fen_tabular::{EncodingError, TextEncoding};
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
@@ -55,6 +56,14 @@ pub enum ListError {
     /// The file is not well-formed XML or CSV.
     #[error("the list is malformed: {0}")]
     Malformed(String),
+    /// A bank's own list is not in the encoding that was used to read it.
+    #[error(transparent)]
+    Encoding(EncodingError),
+    /// A bank's own list is valid UTF-8, but another encoding was specified. The wrong one would garble names.
+    #[error(
+        "the list is valid UTF-8, but {0} was specified; save it as UTF-8 with a byte-order mark, or specify no encoding"
+    )]
+    AmbiguousEncoding(TextEncoding),
     /// The file is in none of the supported formats.
     #[error(
         "unknown list format: {0}; expected the UN's XML, OFAC's sdn.xml, sdn.csv or alt.csv, or CSV with a column `name`"
@@ -93,12 +102,21 @@ impl SanctionsList {
     /// # Errors
     /// Returns an error if any part of the file cannot be read, or if it has no entries.
     pub fn parse(file: &[u8]) -> Result<Self, ListError> {
+        Self::parse_with_encoding(file, None)
+    }
+
+    /// Like [`parse`](Self::parse), with the encoding of a bank's own list. The default is UTF-8, and a legacy
+    /// encoding is never guessed. Published lists ignore `encoding`.
+    ///
+    /// # Errors
+    /// See [`parse`](Self::parse).
+    pub fn parse_with_encoding(file: &[u8], encoding: Option<TextEncoding>) -> Result<Self, ListError> {
         let content = file.strip_prefix("\u{feff}".as_bytes()).unwrap_or(file).trim_ascii_start();
         if content.is_empty() {
             return Err(ListError::Empty);
         }
         let (format, entries) =
-            if content.starts_with(b"<") { xml::parse(content)? } else { csv::parse(file)? };
+            if content.starts_with(b"<") { xml::parse(content)? } else { csv::parse(file, encoding)? };
         if let Some(entry) = entries.iter().find(|entry| entry.names.is_empty()) {
             return Err(ListError::Unnamed(entry.id.clone()));
         }

@@ -4,6 +4,7 @@
 use crate::batch::LedgerWithPaymentFiles;
 use crate::books::{LedgerArguments, LedgerLocation, connect_to_cluster};
 use crate::confirm;
+use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column};
@@ -142,10 +143,6 @@ pub(super) struct ImportCustomersArguments {
     encoding: Option<TextEncoding>,
     #[command(flatten)]
     books: LedgerArguments,
-}
-
-fn parse_encoding(name: &str) -> Result<TextEncoding, String> {
-    TextEncoding::from_label(name).ok_or_else(|| translate!("cli-customer-is-not-known-encoding", name))
 }
 
 /// Stores rows, except those that would create a customer without a name. Returns the number of rows stored and

@@ -1,16 +1,19 @@
 //! Reads features from JSON lines or from the rows of a CSV file.
 
+use crate::encoding::{describe_table_error, with_encoding_remedy};
 use crate::exit::Failure;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
 use fen_credit::{FeatureInput, FeatureKind, FeatureReader, Features, Points, Schema};
 use fen_json::{Json, parse};
 use fen_tabular::{
-    SeparatorDetector, Separators, Table, TableConfig, TableError, TextReader, canonical_name, same_name,
+    EncodingError, SeparatorDetector, Separators, Table, TableConfig, TableError, TextEncoding, TextReader,
+    canonical_name, same_name,
 };
 use fen_workflows::credit::case::{LineErrors, feature_input};
 use serde::Serialize;
+use std::fmt::Display;
 use std::fs::File;
-use std::io::{BufRead as _, BufReader};
+use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
 
 /// The JSON output for a line that cannot be parsed.
@@ -49,12 +52,12 @@ impl<'s> FeatureRowReader<'s> {
     /// Opens a file as JSON lines if it starts with `{`, and as CSV otherwise.
     pub(super) fn open(
         path: &Path,
+        encoding: Option<TextEncoding>,
         schema: &'s Schema,
         extra_columns: ExtraColumns<'s>,
     ) -> Result<Self, Failure> {
-        let read_failure =
-            |error| Failure::unreachable(format!("{} cannot be read: {error}", path.display()));
-        let mut input = BufReader::new(TextReader::new(File::open(path).map_err(read_failure)?, None));
+        let read_failure = |error| read_error(path.display(), &error);
+        let mut input = BufReader::new(TextReader::new(File::open(path).map_err(read_failure)?, encoding));
         let start = input.fill_buf().map_err(read_failure)?;
         let first = start.iter().find(|byte| !byte.is_ascii_whitespace());
         let reader = FeatureReader::new(schema);
@@ -70,14 +73,16 @@ impl<'s> FeatureRowReader<'s> {
             row_bytes_max: LINE_SIZE_MAX,
             ..TableConfig::default()
         };
-        let table = Table::open(input, &form).map_err(|error| rejected(error.to_string()))?;
+        let table = Table::open(input, &form).map_err(|error| rejected(describe_table_error(&error)))?;
         let columns = map_columns_to_features(table.header(), schema, &extra_columns).map_err(rejected)?;
         let expected = extra_columns.expected.map(|name| {
             let column = table.column(name).map_err(|error| rejected(error.to_string()))?;
             column.ok_or_else(|| rejected(format!("column '{name}' does not exist")))
         });
         let expected = expected.transpose()?;
-        let separators = separators(path, &form, schema, &columns).map_err(rejected)?;
+        // `input` is already decoded, but the sample is read from the file again.
+        let separators =
+            separators(path, &TableConfig { encoding, ..form }, schema, &columns).map_err(rejected)?;
         Ok(Self::Table(Box::new(TableSource { table, reader, columns, expected, separators })))
     }
 
@@ -87,6 +92,14 @@ impl<'s> FeatureRowReader<'s> {
             Self::Lines(lines) => lines.next(),
             Self::Table(table) => Ok(table.next()),
         }
+    }
+}
+
+/// Converts an I/O error. Text in another encoding is invalid input, not an unreadable file.
+fn read_error(subject: impl Display, error: &io::Error) -> Failure {
+    match EncodingError::of(error) {
+        Some(error) => Failure::rejected(format!("{subject}: {}", with_encoding_remedy(error))),
+        None => Failure::unreachable(format!("{subject} cannot be read: {error}")),
     }
 }
 
@@ -147,8 +160,7 @@ impl LineSource<'_> {
         loop {
             self.line += 1;
             let read = next_line(&mut self.input, &mut self.buffer, LINE_SIZE_MAX);
-            let read =
-                read.map_err(|error| Failure::unreachable(format!("the features cannot be read: {error}")))?;
+            let read = read.map_err(|error| read_error("the features", &error))?;
             let line = self.line;
             let (features, expected) = match read {
                 LineRead::End => return Ok(None),
@@ -268,9 +280,11 @@ impl TableSource<'_> {
 }
 
 fn error_row(error: &TableError) -> FeatureRow {
+    let is_encoding = matches!(error, TableError::Encoding(_));
+    let message = if is_encoding { with_encoding_remedy(error.message()) } else { error.message() };
     FeatureRow {
         line: error.line(),
-        features: Err(LineErrors::new(error.line(), "", error.message())),
+        features: Err(LineErrors::new(error.line(), "", message)),
         expected: None,
     }
 }

@@ -1,9 +1,11 @@
 //! `fen model score`: scores each row of a file with a model.
 
 use super::features::{ErrorJson, ExtraColumns, FeatureRow, FeatureRowReader};
+use crate::encoding::parse_encoding;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_credit::{Contribution, Features, FileError, Schema, Scorer, Scratch};
+use fen_tabular::TextEncoding;
 use fen_workflows::credit::case::LineErrors;
 use serde::Serialize;
 use std::io::Write as _;
@@ -25,6 +27,9 @@ pub(super) struct Arguments {
     /// The features, as CSV or JSON lines.
     #[arg(long, value_name = "FILE")]
     features: PathBuf,
+    /// The encoding of the features, such as gb18030 [default: UTF-8, unless the file says otherwise].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    encoding: Option<TextEncoding>,
     /// Ignore these columns, separated by commas.
     #[arg(long, value_name = "COLUMN", value_delimiter = ',')]
     ignore: Vec<String>,
@@ -99,7 +104,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let scorer = Scorer::new(model, &schema)
         .ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
     let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
-    let mut source = FeatureRowReader::open(&arguments.features, &schema, extra_columns)?;
+    let mut source = FeatureRowReader::open(&arguments.features, arguments.encoding, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (ScoringTotals::default(), Scratch::default());
     let mut out = std::io::BufWriter::new(fen_export::output());
     let stdout_failure = |error| Failure::unreachable(format!("cannot write standard output: {error}"));

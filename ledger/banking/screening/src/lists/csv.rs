@@ -1,7 +1,7 @@
 //! Reads OFAC's CSV files, which have no header, and a bank's own list.
 
 use super::{ListEntry, ListError, ListFormat};
-use fen_tabular::{HeaderRow, Table, TableConfig};
+use fen_tabular::{HeaderRow, Table, TableConfig, TableError, TextEncoding};
 use std::fmt::Display;
 
 /// OFAC's marker for an empty cell.
@@ -15,14 +15,17 @@ fn malformed(error: impl Display) -> ListError {
     ListError::Malformed(error.to_string())
 }
 
-pub(super) fn parse(file: &[u8]) -> Result<(ListFormat, Vec<ListEntry>), ListError> {
+pub(super) fn parse(
+    file: &[u8],
+    encoding: Option<TextEncoding>,
+) -> Result<(ListFormat, Vec<ListEntry>), ListError> {
     let first_line = String::from_utf8_lossy(file.split(|byte| *byte == b'\n').next().unwrap_or_default());
     if first_line.starts_with(|first: char| first.is_ascii_digit()) && first_line.contains(OFAC_NULL) {
         // OFAC ends its files with an MS-DOS end-of-file character.
         let file = file.trim_ascii_end();
         Ok((ListFormat::OfacCsv, parse_ofac(file.strip_suffix(b"\x1a").unwrap_or(file))?))
     } else {
-        Ok((ListFormat::BankCsv, parse_own(file)?))
+        Ok((ListFormat::BankCsv, parse_own(file, encoding)?))
     }
 }
 
@@ -41,15 +44,32 @@ fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
     Ok(entries)
 }
 
-fn parse_own(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
-    let config =
-        TableConfig { columns: vec!["name".to_owned()], allow_short_rows: true, ..TableConfig::default() };
-    let mut table = Table::open(file, &config).map_err(malformed)?;
+/// Returns whether a file has non-ASCII text that is valid UTF-8, but no byte-order mark to confirm it.
+fn is_unmarked_utf_8(file: &[u8]) -> bool {
+    std::str::from_utf8(file).is_ok_and(|text| !text.is_ascii() && !text.starts_with('\u{feff}'))
+}
+
+fn parse_own(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<ListEntry>, ListError> {
+    if let Some(encoding) = encoding.filter(|encoding| *encoding != TextEncoding::UTF_8)
+        && is_unmarked_utf_8(file)
+    {
+        return Err(ListError::AmbiguousEncoding(encoding));
+    }
+    let table_error = |error: TableError| {
+        if let TableError::Encoding(error) = error { ListError::Encoding(error) } else { malformed(error) }
+    };
+    let config = TableConfig {
+        encoding,
+        columns: vec!["name".to_owned()],
+        allow_short_rows: true,
+        ..TableConfig::default()
+    };
+    let mut table = Table::open(file, &config).map_err(table_error)?;
     let [name, id, aliases] = ["name", "id", "aliases"].map(|column| table.column(column).map_err(malformed));
     let name = name?
         .ok_or_else(|| ListError::UnknownFormat(format!("the columns are {}", table.header().join(", "))))?;
     let (id, aliases, mut entries) = (id?, aliases?, Vec::new());
-    while let Some(row) = table.next_row().map_err(malformed)? {
+    while let Some(row) = table.next_row().map_err(table_error)? {
         let id = id.map(|column| row.cell(column)).filter(|id| !id.is_empty());
         let mut entry = ListEntry {
             id: id.map_or_else(|| format!("line {}", row.line()), str::to_owned),

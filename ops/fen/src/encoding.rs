@@ -1,0 +1,19 @@
+//! The `--encoding` option of the commands that read CSV files.
+
+use fen_tabular::{TableError, TextEncoding};
+use std::fmt::Display;
+
+/// Parses the value of `--encoding`.
+pub(crate) fn parse_encoding(name: &str) -> Result<TextEncoding, String> {
+    TextEncoding::from_label(name).ok_or_else(|| translate!("cli-customer-is-not-known-encoding", name))
+}
+
+/// Appends the remedy to the message of an encoding error.
+pub(crate) fn with_encoding_remedy(error: impl Display) -> String {
+    format!("{error}; specify the file's encoding with --encoding")
+}
+
+/// Formats a table error, with the remedy if it is an encoding error.
+pub(crate) fn describe_table_error(error: &TableError) -> String {
+    if matches!(error, TableError::Encoding(_)) { with_encoding_remedy(error) } else { error.to_string() }
+}
