@@ -7,6 +7,7 @@ use crate::error::ServeError;
 use fen_access::check::NEEDS_APPROVAL_SUFFIX;
 use fen_api::ErrorCode;
 use fen_api::compat_0_2_0_3::rejection_code;
+use fen_net::{NodeId, data_dir_mismatch_message};
 
 /// Encodes a denial so that it ends with the suffix if and only if approval can overcome it.
 pub(crate) fn encode_denial(message: &str, needs_approval: bool) -> String {
@@ -38,6 +39,12 @@ pub(crate) fn decode_directory_rejection(reason: String) -> ServeError {
     } else {
         ServeError::Rejected(reason)
     }
+}
+
+/// Returns whether a peer rejected `node` because its data directory has changed. A rejection frame has no field
+/// for its kind.
+pub(crate) fn is_data_dir_mismatch(reason: &str, node: NodeId) -> bool {
+    reason == data_dir_mismatch_message(node)
 }
 
 #[cfg(test)]

@@ -88,7 +88,7 @@ impl From<ClientError> for CodedError {
     fn from(error: ClientError) -> Self {
         let recorded = LAST_ERROR.try_with(|last| {
             let last = last.borrow();
-            last.as_ref().filter(|last| last.error.to_string() == error.to_string()).map(|last| last.code)
+            last.as_ref().filter(|last| last.error.is_same_as(&error)).map(|last| last.code)
         });
         let code = recorded.ok().flatten().unwrap_or_else(|| match &error {
             ClientError::Refused(message) => {
@@ -103,6 +103,21 @@ impl From<ClientError> for CodedError {
 }
 
 impl ClientError {
+    /// Returns whether both errors have the same variant and fields.
+    fn is_same_as(&self, other: &Self) -> bool {
+        match self {
+            Self::Unreachable { endpoints, seconds, last } => matches!(
+                other,
+                Self::Unreachable { endpoints: other_endpoints, seconds: other_seconds, last: other_last }
+                    if (endpoints, seconds, last) == (other_endpoints, other_seconds, other_last)
+            ),
+            Self::Refused(message) => matches!(other, Self::Refused(other) if message == other),
+            Self::NoRoom(message) => matches!(other, Self::NoRoom(other) if message == other),
+            Self::Setup(message) => matches!(other, Self::Setup(other) if message == other),
+            Self::Garbled(message) => matches!(other, Self::Garbled(other) if message == other),
+        }
+    }
+
     /// Records the error's code in the current scope, if there is one.
     pub(crate) fn recorded_as(self, code: ErrorCode) -> Self {
         let _outside_a_scope =

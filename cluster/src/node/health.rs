@@ -8,6 +8,7 @@
 
 use super::memory::memory_bytes;
 use crate::certificates::write_private;
+use crate::compat_0_2_0_3::is_data_dir_mismatch;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::NodeContext;
@@ -148,7 +149,7 @@ impl NodeContext {
         let rejections = self.router.rejections_by_peers().into_iter().filter(|(node, reason)| {
             !directory.is_initialised()
                 || directory.nodes.contains_key(node)
-                || *reason == fen_net::data_dir_mismatch_message(self.node)
+                || is_data_dir_mismatch(reason, self.node)
         });
         let rejections = rejections.map(|(node, reason)| {
             Finding::new(FindingCode::RejectedByPeer, format!("rejected by node {node}: {reason}"))

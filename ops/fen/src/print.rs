@@ -66,13 +66,9 @@ pub(crate) fn account_name(id: AccountId) -> String {
 
 /// Returns the name of an internal general ledger account. Some of these names end with a currency.
 pub(crate) fn internal_account_name(id: AccountId) -> Option<String> {
-    let name = fen_accounting::internal::name(id)?;
-    Some(match name.rsplit_once(' ') {
-        Some((prefix, currency)) if prefix.ends_with(" in") => {
-            format!("{} {currency}", i18n::translate_name(prefix))
-        }
-        _ => i18n::translate_name(&name).to_owned(),
-    })
+    let (kind, foreign) = fen_accounting::internal::classify(id)?;
+    let name = i18n::translate_name(kind.name());
+    Some(foreign.map_or_else(|| name.to_owned(), |foreign| format!("{name} {}", currency(foreign))))
 }
 
 /// Quotes a text so that a shell treats it as a single word.

@@ -122,6 +122,7 @@ fn help_and_usage_errors_are_translated() {
         ("loan reschedule 5 --due 2026-13-01 --to 2026-12-01 --data books", 2, "“2026-13-01”不是日期"),
         ("loan charge 5 1 --kind gift --data books", 2, "[可选值：fee, penalty]"),
         ("pay 1 2 3 --code x --data books", 2, "不是有效的整数"),
+        ("pay 1 2 3 --code 0 --data books", 2, "0 不在 1.."),
         ("pay 1 x 3 --data books", 2, "应为非负整数、UUID 或 IBAN"),
         ("account open 1 --currency CNY --data /dev/null", 3, "无法打开账务：/dev/null 不是目录"),
         ("loan", 2, "用法："),

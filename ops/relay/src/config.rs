@@ -145,15 +145,24 @@ fn is_valid_name(text: &str) -> bool {
     !text.is_empty() && text.len() <= 64 && text.chars().all(is_allowed)
 }
 
+/// Returns the part of a parser's message that is known to quote no value. Any other message is withheld, so a
+/// change in the parser's wording loses detail but cannot reveal a password.
+fn redact_toml_message(message: &str) -> String {
+    let starts_with = |prefixes: [&str; 2]| prefixes.iter().any(|prefix| message.starts_with(prefix));
+    if starts_with(["unknown field `", "missing field `"]) {
+        message.to_owned()
+    } else if starts_with(["invalid type: ", "invalid value: "])
+        && let Some((_, expected)) = message.rsplit_once(", expected ")
+    {
+        format!("expected {expected}")
+    } else {
+        "invalid TOML syntax or value".to_owned()
+    }
+}
+
 /// Describes a TOML error without the source line or the value, either of which may be a password.
 fn describe_toml_error(text: &str, error: &toml::de::Error) -> String {
-    let message = error.message();
-    let quotes_value = message.starts_with("invalid type") || message.starts_with("invalid value");
-    let message = if quotes_value {
-        format!("expected {}", message.rsplit_once(", expected ").map_or("another value", |(_, kind)| kind))
-    } else {
-        message.to_owned()
-    };
+    let message = redact_toml_message(error.message());
     let before = error.span().and_then(|span| text.get(..span.start));
     let line = before.map(|before| format!("line {}: ", before.matches('\n').count() + 1));
     format!("{}{message}", line.unwrap_or_default())
@@ -380,6 +389,20 @@ mod tests {
             let error = parse(|_| format!("cluster = ['a:1']\nstate = 's'\n{mistake}")).unwrap_err();
             assert!(error.starts_with("line ") || error.contains("specify the file"), "{error}");
             assert!(!error.contains("31415926"), "{error}");
+        }
+    }
+
+    #[test]
+    fn only_recognised_parser_messages_are_printed() {
+        assert_eq!(redact_toml_message("cannot use '31415926' here"), "invalid TOML syntax or value");
+        for (text, expected) in [
+            ("colour = 1", "unknown field `colour`"),
+            ("cluster = ['a:1']", "missing field `state`"),
+            ("source_per_shard = 'yes'", "line 1: expected a boolean"),
+            ("[[webhook]]\ntries = -1", "line 2: expected u32"),
+        ] {
+            let error = parse(|_| text.to_owned()).unwrap_err();
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 

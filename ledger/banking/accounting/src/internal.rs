@@ -19,7 +19,7 @@
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::purpose::LATE_ENTRY_CODE;
 use fen_book::{Account, AccountId, Code, LedgerCode, TransferId};
-use fen_terms::{Currency, shown};
+use fen_terms::Currency;
 use sha2::{Digest, Sha256};
 
 /// The code of the accounts that offset loan income and expense in a year-end close, and of closing
@@ -105,20 +105,52 @@ pub fn offset_control_account(account: &Account) -> Option<(AccountId, u16)> {
     (is_closing_id && account.code.get() == CLOSING).then(|| (AccountId::new(account.user_data_128), code))
 }
 
-/// Returns the display name of an internal general ledger account, or `None` for any other account.
-pub fn name(id: AccountId) -> Option<String> {
+/// The kind of an internal general ledger account.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum AccountKind {
+    /// The position in a foreign currency.
+    Position,
+    /// The cost of a position in the base currency.
+    Equivalent,
+    /// Revaluation gains and losses.
+    Revaluation,
+    /// The bank's exchange margin.
+    Margin,
+    /// Retained earnings.
+    Retained,
+    /// The offset of a control account in a year-end close.
+    Closing,
+}
+
+impl AccountKind {
+    /// Returns the name, which is also the key of its translation. The account's currency, if any, follows it.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Position => "position in",
+            Self::Equivalent => "cost of the position in",
+            Self::Revaluation => "revaluation gains and losses",
+            Self::Margin => "exchange margin",
+            Self::Retained => "retained earnings",
+            Self::Closing => "year-end closing account",
+        }
+    }
+}
+
+/// Returns the kind of an internal general ledger account, with the foreign currency's number for a position or
+/// its cost. Returns `None` for any other account.
+pub fn classify(id: AccountId) -> Option<(AccountKind, Option<u32>)> {
     let lower = id.get() & ONES;
     if id.get() >> 64 != ONES || lower & 0xff != MARK {
         return None;
     }
-    let currency = || u32::try_from(lower >> 12).map_or_else(|_| String::new(), shown::currency);
+    let currency = u32::try_from(lower >> 12).ok();
     match lower >> 8 & 0xf {
-        purpose::POSITION => Some(format!("position in {}", currency())),
-        purpose::EQUIVALENT => Some(format!("cost of the position in {}", currency())),
-        purpose::REVALUATION => Some("revaluation gains and losses".to_owned()),
-        purpose::MARGIN => Some("exchange margin".to_owned()),
-        purpose::RETAINED => Some("retained earnings".to_owned()),
-        purpose::CLOSING => Some("year-end closing account".to_owned()),
+        purpose::POSITION => Some((AccountKind::Position, currency)),
+        purpose::EQUIVALENT => Some((AccountKind::Equivalent, currency)),
+        purpose::REVALUATION => Some((AccountKind::Revaluation, None)),
+        purpose::MARGIN => Some((AccountKind::Margin, None)),
+        purpose::RETAINED => Some((AccountKind::Retained, None)),
+        purpose::CLOSING => Some((AccountKind::Closing, None)),
         _ => None,
     }
 }
@@ -199,10 +231,10 @@ mod tests {
         assert_eq!(offset_control_account(&closing), Some((control.id, 9_004)));
         assert!(is_control(&control) && !is_control(&closing) && !is_control(&position(840)));
         assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids must never change");
-        let names = all.map(|account| name(account.id).unwrap());
-        assert_eq!(names[..2], ["position in USD", "cost of the position in USD"]);
+        let kinds = all.map(|account| classify(account.id).unwrap());
+        assert_eq!(kinds[..2], [(AccountKind::Position, Some(840)), (AccountKind::Equivalent, Some(840))]);
         assert_eq!(names[2..5], ["revaluation gains and losses", "exchange margin", "retained earnings"]);
-        assert_eq!(name(control.id), None);
+        assert_eq!(classify(control.id), None);
     }
 
     #[test]

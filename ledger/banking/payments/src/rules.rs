@@ -470,6 +470,29 @@ mod tests {
         assert_eq!(PaymentFileRules::parse("").unwrap().transfer.code, 1);
     }
 
+    /// Pins the phrases of `serde` that `simplify_parse_error` recognises.
+    #[test]
+    fn type_errors_have_a_hint() {
+        #[derive(serde::Deserialize, Debug)]
+        #[expect(dead_code, reason = "only the parse errors are used")]
+        struct Settings {
+            number: Option<u16>,
+            text: Option<String>,
+            list: Option<Vec<String>>,
+            flag: Option<bool>,
+        }
+        for (setting, hint) in [
+            ("number = '1'", "write it without quotes"),
+            ("number = true", "expected an integer"),
+            ("text = 1", "write it in quotes"),
+            ("list = 'a'", "write it in brackets"),
+            ("flag = 'true'", "expected true or false"),
+        ] {
+            let error = simplify_parse_error(&fen_tabular::from_toml::<Settings>(setting).unwrap_err());
+            assert!(error.contains(hint), "{setting}: {error}");
+        }
+    }
+
     #[test]
     fn file_after_cut_off_moves_to_next_business_day() {
         let rules =
