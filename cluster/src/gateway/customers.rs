@@ -15,7 +15,7 @@ use fen_access::request::AccessReply;
 use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
 use fen_book::{Account, AccountOpening};
-use fen_customers::{ClusterRequest, CustomerReply, CustomerRequest};
+use fen_customers::{ClusterRequest, CustomerMatches, CustomerReply, CustomerRequest};
 use fen_ledger::lookup::customer_of;
 use futures_util::future::try_join_all;
 use serde::Deserialize as _;
@@ -71,6 +71,18 @@ impl Gateway {
         }
         let request: CustomerRequest =
             serde_json::from_value(json).map_err(|error| ServeError::Rejected(error.to_string()))?;
+        let reply = self.execute_customer_request(request, call).await?;
+        let reply =
+            serde_json::to_value(&reply).map_err(|error| ServeError::Unavailable(error.to_string()))?;
+        Ok(AccessReply::Customers(reply))
+    }
+
+    /// Authorises and executes a query or change of the customer file.
+    pub(super) async fn execute_customer_request(
+        &self,
+        request: CustomerRequest,
+        call: &CallContext,
+    ) -> Result<CustomerReply, ServeError> {
         if let Some(error) = request.validation_error() {
             return Err(ServeError::Rejected(error));
         }
@@ -86,9 +98,9 @@ impl Gateway {
         };
         self.authorize_current(operation)?;
         Self::set_audit_subject(|| describe_request_subject(&request));
-        let reply = match &request {
+        match &request {
             CustomerRequest::Change(_) | CustomerRequest::Erase(_) | CustomerRequest::Explain { .. } => {
-                self.change_customers(operation, request, call).await?
+                self.change_customers(operation, request, call).await
             }
             CustomerRequest::Names(_)
             | CustomerRequest::Purposes(_)
@@ -97,12 +109,27 @@ impl Gateway {
             | CustomerRequest::Copy(_) => {
                 let unfiltered =
                     self.context.execute_customer_request(request.clone(), call.deadline).await?;
-                self.filter_visible(&request, unfiltered, call).await?
+                self.filter_visible(&request, unfiltered, call).await
             }
-        };
-        let reply =
-            serde_json::to_value(&reply).map_err(|error| ServeError::Unavailable(error.to_string()))?;
-        Ok(AccessReply::Customers(reply))
+        }
+    }
+
+    /// Authorises a search, and returns the matching customers that the caller may see.
+    pub(super) async fn search_customers(
+        &self,
+        text: String,
+        limit: usize,
+        call: &CallContext,
+    ) -> Result<CustomerMatches, ServeError> {
+        self.authorize_current(Operation::ReadNames)?;
+        let request = CustomerRequest::Find { text: text.clone(), limit };
+        Self::set_audit_subject(|| describe_request_subject(&request));
+        let mut results = self.context.search_customers(text, limit, call.deadline).await?;
+        let unfiltered = CustomerReply::Found(std::mem::take(&mut results.found));
+        if let CustomerReply::Found(visible) = self.filter_visible(&request, unfiltered, call).await? {
+            results.found = visible;
+        }
+        Ok(results)
     }
 
     async fn search_or_export(
@@ -112,16 +139,7 @@ impl Gateway {
     ) -> Result<Value, ServeError> {
         match request {
             ClusterRequest::Search { text, limit } => {
-                self.authorize_current(Operation::ReadNames)?;
-                let request = CustomerRequest::Find { text: text.clone(), limit };
-                Self::set_audit_subject(|| describe_request_subject(&request));
-                let mut results = self.context.search_customers(text, limit, call.deadline).await?;
-                let unfiltered = CustomerReply::Found(std::mem::take(&mut results.found));
-                if let CustomerReply::Found(visible) = self.filter_visible(&request, unfiltered, call).await?
-                {
-                    results.found = visible;
-                }
-                Ok(json!(results))
+                Ok(json!(self.search_customers(text, limit, call).await?))
             }
             ClusterRequest::Export(cursor) => {
                 self.authorize_current(Operation::BackUp)?;

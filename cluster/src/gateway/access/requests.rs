@@ -33,6 +33,15 @@ fn cap_limit(query: AuditQuery) -> AuditQuery {
 /// The audit log's reason for a rejected request to the customer file.
 const INVALID_DETAILS: &str = "the request to the customer file was rejected";
 
+/// Records the reason for a failure in the audit stream.
+fn record_failure(error: &ServeError, is_personal: bool) {
+    if let Some(caller) = Caller::current() {
+        // A validation error can quote a customer's details.
+        let is_redacted = is_personal && matches!(error, ServeError::Rejected(_));
+        caller.record_rejection(if is_redacted { INVALID_DETAILS.to_owned() } else { error.to_string() });
+    }
+}
+
 impl Gateway {
     /// Executes an access control command given as JSON.
     pub(in crate::gateway) async fn access(
@@ -54,17 +63,16 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         let is_personal = matches!(request, AccessRequest::Customers(_));
-        Box::pin(self.handle_access(request, call)).await.inspect_err(|error| {
-            if let Some(caller) = Caller::current() {
-                // A validation error can quote a customer's details.
-                let is_redacted = is_personal && matches!(error, ServeError::Rejected(_));
-                caller.record_rejection(if is_redacted {
-                    INVALID_DETAILS.to_owned()
-                } else {
-                    error.to_string()
-                });
-            }
-        })
+        let result = Box::pin(self.handle_access(request, call)).await;
+        result.inspect_err(|error| record_failure(error, is_personal))
+    }
+
+    /// Runs a typed request to the customer file, and records the reason for a failure like
+    /// [`execute_access`](Self::execute_access).
+    pub(in crate::gateway) async fn audit_customer_request<T>(
+        request: impl Future<Output = Result<T, ServeError>>,
+    ) -> Result<T, ServeError> {
+        request.await.inspect_err(|error| record_failure(error, true))
     }
 
     async fn handle_access(

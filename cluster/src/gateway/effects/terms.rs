@@ -9,7 +9,6 @@ use fen_access::{AccessControl, Principal, Role, Scope};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::Product;
 use fen_json::product_reply::ProductResponse;
-use fen_json::reply::JsonResponse as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,9 +31,7 @@ fn format_term(name: &str, value: Option<&Value>, ledger: u32) -> String {
 }
 
 fn terms_of(view: &ProductResponse) -> BTreeMap<String, Value> {
-    let mut text = String::new();
-    view.write(&mut text);
-    let terms: BTreeMap<String, Value> = serde_json::from_str(&text).unwrap_or_default();
+    let Value::Object(terms) = view.fields() else { return BTreeMap::new() };
     terms.into_iter().filter(|(name, _)| !METADATA_FIELDS.contains(&name.as_str())).collect()
 }
 

@@ -6,12 +6,8 @@
 use super::body::read_fields;
 use super::reports::{invalid_field, parse_id};
 use super::{JsonEndpointRequest, JsonEndpointResponse};
-use crate::gateway::{ExecuteError, malformed_response};
-use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
-use fen_customers::{
-    ClusterRequest, ContactNote, CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest,
-    DetailField, text_key,
-};
+use crate::gateway::{ExecuteError, Gateway, malformed_response};
+use fen_customers::{ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, text_key};
 use fen_json::terms::{ObjectFields, day};
 use fen_json::{FieldError, FieldPath, Json, id, integer, text};
 use serde_json::{Value, json};
@@ -35,19 +31,12 @@ fn personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
     Ok(value.to_owned())
 }
 
-async fn send_customer_request(page: JsonEndpointRequest<'_>, request: Value) -> Result<Value, ExecuteError> {
-    let reply = page.gateway.execute_access(AccessRequest::Customers(request), page.call).await?;
-    let AccessReply::Customers(reply) = reply else { return Err(malformed_response().into()) };
-    Ok(reply)
-}
-
 async fn execute(
     page: JsonEndpointRequest<'_>,
     request: CustomerRequest,
 ) -> Result<CustomerReply, ExecuteError> {
-    let request = json!(request);
-    serde_json::from_value(send_customer_request(page, request).await?)
-        .map_err(|_| malformed_response().into())
+    let reply = Box::pin(page.gateway.execute_customer_request(request, page.call));
+    Ok(Gateway::audit_customer_request(reply).await?)
 }
 
 async fn change_customer_record(
@@ -132,21 +121,20 @@ pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointRes
     })
 }
 
-fn parse_search(fields: &ObjectFields) -> Result<ClusterRequest, FieldError> {
+fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
     let text = fields.required("text", personal_text)?;
     let limit: u16 = fields.optional("limit", integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
     if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
         return Err(fields.path_of("limit").error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
     }
-    Ok(ClusterRequest::Search { text, limit: usize::from(limit) })
+    Ok((text, usize::from(limit)))
 }
 
 pub(super) fn search_customers(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
     Box::pin(async move {
-        let request = read_fields(page.body, &["text", "limit"], parse_search)?;
-        let request = json!(request);
-        let matches: CustomerMatches = serde_json::from_value(send_customer_request(page, request).await?)
-            .map_err(|_| malformed_response())?;
+        let (text, limit) = read_fields(page.body, &["text", "limit"], parse_search)?;
+        let search = Box::pin(page.gateway.search_customers(text, limit, page.call));
+        let matches = Gateway::audit_customer_request(search).await?;
         let customers: Vec<Value> =
             matches.found.iter().map(|found| customer_json(found.customer, &found.details)).collect();
         Ok(Some(json!({"customers": customers, "missing_shards": matches.missing_shards}).to_string()))

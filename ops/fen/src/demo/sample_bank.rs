@@ -13,16 +13,19 @@ use borrowers::{Customer, PRODUCTS};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine};
 use fen_api::Network;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::collections::{CollectionAction, CollectionCaseOperation};
 use fen_book::loan::order::{LoanAction, LoanOrder};
-use fen_book::{Account, AccountFlags, AccountId, Code, Transfer};
+use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
+use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, Transfer};
 use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
 use fen_customers::{ContactNote, CustomerDetails, CustomerFile, DetailField};
 use fen_json::collections::WorkListQuery;
 use fen_json::loans::business_date;
-use fen_json::product_values::read_product;
+use fen_json::product_values::{read_deposit_product, read_product};
 use fen_payments::rules::PaymentFileRules;
-use fen_terms::Day;
+use fen_terms::{Day, Percent};
 use fen_workflows::order::{CommandError, CommandOutcome, submit_loan_event};
 use fen_workflows::{collections, customer, files, input, voucher};
 use serde_json::{Value, json};
@@ -46,6 +49,9 @@ const PREMISES_ACCOUNT: (AccountId, u16) = (bank_account(4), 5301);
 /// The code of savings accounts in the chart of accounts.
 const SAVINGS_CODE: u16 = 2011;
 
+/// The deposit product of those accounts.
+const SAVINGS_PRODUCT: u128 = 201;
+
 /// The indexes of the customers who only save.
 const SAVERS: Range<u32> = 280..310;
 
@@ -54,7 +60,7 @@ const VENDORS: Range<u32> = 310..318;
 const VENDORS_WEEK: u32 = 30;
 
 /// The product of those loans.
-const TAKINGS_PRODUCT: &str = "4";
+const TAKINGS_PRODUCT: u128 = 4;
 
 /// The account of the card processor that pays the vendors.
 const CARD_PROCESSOR_ACCOUNT: AccountId = AccountId::new(900 << 64 | 1);
@@ -139,6 +145,20 @@ fn provision_rates() -> Value {
     json!({"normal": "1", "special_mention": "5", "substandard": "30", "doubtful": "60", "loss": "100"})
 }
 
+fn percent(whole: u64) -> Percent {
+    Percent::new(whole, 1).expect("the sample's percentages are in range")
+}
+
+/// Returns the operation that assigns a customer's loan to their officer and branch.
+fn assignment(customer: Customer) -> (AccountId, AgreementAction) {
+    let (officer, branch) = customer.officer();
+    let act = CollectionAction::Assign { officer: Some(officer.to_owned()), branch: Some(branch.to_owned()) };
+    (
+        customer.account(),
+        AgreementAction::Collections(CollectionCaseOperation { loan_id: customer.loan(), act }),
+    )
+}
+
 fn expect_outcome(outcome: Result<CommandOutcome, CommandError>) -> Result<(), Failure> {
     let outcome = outcome.map_err(|error| Failure::rejected(format!("sample bank: {error}")))?;
     expect_done([outcome.status.as_str()])
@@ -157,13 +177,17 @@ impl BankSimulation<'_> {
         expect_done([closed.outcome.status.name()])
     }
 
-    /// Sends a batch of events of one `fen exec` operation.
-    fn execute(&self, operation: &str, events: &[Value]) -> Result<(), Failure> {
-        let reply = self.books.execute_line(&json!({"op": operation, "events": events}).to_string())?;
-        let parsed: Value = serde_json::from_str(&reply).unwrap_or_default();
-        let results =
-            parsed["results"].as_array().ok_or_else(|| Failure::rejected(format!("{operation}: {reply}")))?;
-        expect_done(results.iter().map(|result| result["status"].as_str().unwrap_or_default()))
+    /// Sends a batch of agreement operations, each with its account.
+    fn execute(
+        &self,
+        actions: impl IntoIterator<Item = (AccountId, AgreementAction)>,
+    ) -> Result<(), Failure> {
+        let order =
+            |(account_id, act)| AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
+        let command = AgreementCommand::Orders(actions.into_iter().map(order).collect());
+        expect_done(
+            self.books.execute_agreement_command(&command)?.iter().map(|outcome| outcome.status.name()),
+        )
     }
 
     fn pay(&self, transfers: &[Transfer]) -> Result<(), Failure> {
@@ -216,10 +240,10 @@ impl BankSimulation<'_> {
         self.post_voucher("Share capital paid in", &[(CASH.0, 4_500_000)], CAPITAL.0)?;
         let savers: Vec<Customer> = SAVERS.map(Customer).collect();
         self.onboard_customers(&savers, SAVINGS_CODE)?;
-        self.execute("put_deposit_product", &[json!({"id": "201", "ledger": CNY, "annual_rate": "1.8"})])?;
-        let deposit =
-            |saver: &Customer| json!({"account_id": saver.account().get().to_string(), "product_id": "201"});
-        self.execute("open_deposit", &savers.iter().map(deposit).collect::<Vec<_>>())?;
+        let savings = json!({"id": SAVINGS_PRODUCT.to_string(), "ledger": CNY, "annual_rate": "1.8"});
+        expect_done([self.books.put_deposit_product(read_deposit_product(&savings)?)?.status.name()])?;
+        let deposit = AgreementAction::OpenDeposit { product_id: SAVINGS_PRODUCT, renews: false };
+        self.execute(savers.iter().map(|saver| (saver.account(), deposit.clone())))?;
         let pay_in = |saver: &Customer| {
             payment(
                 self.new_id(),
@@ -243,22 +267,19 @@ impl BankSimulation<'_> {
         self.onboard_customers(&new, 1)?;
         let (mut disbursements, mut withdrawals, mut assignments) = (Vec::new(), Vec::new(), Vec::new());
         for customer in new {
-            let (account, principal, (officer, branch)) =
-                (customer.account(), customer.principal(), customer.officer());
+            let (account, principal) = (customer.account(), customer.principal());
             let act = input::disbursement_action(customer.product().id, account.get(), principal, None, None);
             let effective_on = business_date(self.day);
             disbursements.push(LoanOrder { id: self.new_id(), loan_id: customer.loan(), effective_on, act });
             withdrawals.push(payment(self.new_id(), account, CASH.0, principal));
-            assignments.push(json!({
-                "account_id": account.get().to_string(), "loan_id": customer.loan().to_string(), "officer": officer, "branch": branch,
-            }));
+            assignments.push(assignment(customer));
             self.borrowers.push((customer, self.week));
         }
         expect_done(
             self.books.apply_loan_events(&disbursements)?.iter().map(|outcome| outcome.status.name()),
         )?;
         self.pay(&withdrawals)?;
-        self.execute("assign_loan", &assignments)
+        self.execute(assignments)
     }
 
     /// Pays in the borrowers' income. After a bad spell they make up for the weeks that they missed.
@@ -282,45 +303,59 @@ impl BankSimulation<'_> {
 
     /// Lends to the vendors. A saver guarantees each loan, and each vendor pledges equipment.
     fn lend_against_takings(&mut self) -> Result<(), Failure> {
-        let product = json!({"id": TAKINGS_PRODUCT, "ledger": CNY, "provisioning": provision_rates()});
+        let product =
+            json!({"id": TAKINGS_PRODUCT.to_string(), "ledger": CNY, "provisioning": provision_rates()});
         expect_done([self.books.put_product(read_product(&product)?)?.status.name()])?;
         let vendors: Vec<Customer> = VENDORS.map(Customer).collect();
         self.onboard_customers(&vendors, 1)?;
         self.open_accounts(&[account(CARD_PROCESSOR_ACCOUNT, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)])?;
         let name = CustomerDetails::default().with(DetailField::Name, "Harbour Card Services");
         self.customers.change(vec![(customer::customer_number(CARD_PROCESSOR_ACCOUNT.get()), name)])?;
-        let final_on = self.day.plus_months(18).unwrap_or(self.day).to_string();
-        let send = |operation: &str, event: &dyn Fn(Customer, String, String) -> Value| {
-            let event = |vendor: &Customer| {
-                event(*vendor, vendor.account().get().to_string(), vendor.loan().to_string())
-            };
-            self.execute(operation, &vendors.iter().map(event).collect::<Vec<_>>())
+        let terms = TakingsTerms {
+            amount: Amount::new(3_000_000),
+            fee: Amount::new(360_000),
+            share: percent(13),
+            final_on: self.day.plus_months(18).unwrap_or(self.day),
+            minimum: Amount::ZERO,
+            period_days: 60,
+            yearly_takings: Amount::new(28_000_000),
+            year_days: 365,
+            sale_code: 0,
+        }
+        .with_minimum_divisor(18);
+        let send = |action: &dyn Fn(Customer) -> MicrofinanceAction| {
+            self.execute(
+                vendors
+                    .iter()
+                    .map(|vendor| (vendor.account(), AgreementAction::Microfinance(action(*vendor)))),
+            )
         };
-        send("disburse_takings_loan", &|_, account, loan| {
-            json!({
-                "account_id": account, "loan_id": loan, "product_id": TAKINGS_PRODUCT, "amount": "3000000", "fee": "360000",
-                "share": "13", "final_on": final_on, "minimum_divisor": 18, "period_days": 60, "yearly_takings": "28000000",
-            })
+        send(&|vendor| MicrofinanceAction::Disburse {
+            loan_id: vendor.loan(),
+            product_id: TAKINGS_PRODUCT,
+            terms,
         })?;
-        send("assign_loan", &|vendor, account, loan| {
-            let (officer, branch) = vendor.officer();
-            json!({"account_id": account, "loan_id": loan, "officer": officer, "branch": branch})
+        self.execute(vendors.iter().copied().map(assignment))?;
+        send(&|vendor| MicrofinanceAction::AddGuarantee {
+            loan_id: vendor.loan(),
+            guarantor: Customer(SAVERS.start + vendor.0 - VENDORS.start).account(),
+            amount: Amount::new(800_000),
         })?;
-        send("add_guarantee", &|vendor, account, loan| {
-            let guarantor = Customer(SAVERS.start + vendor.0 - VENDORS.start).account().get().to_string();
-            json!({"account_id": account, "loan_id": loan, "guarantor_account_id": guarantor, "amount": "800000"})
+        send(&|_| MicrofinanceAction::PutCollateral {
+            collateral_id: 1,
+            kind: CollateralKind::Equipment,
+            value: Amount::new(1_500_000),
         })?;
-        send(
-            "put_collateral",
-            &|_, account, _| json!({"account_id": account, "collateral_id": "1", "kind": "equipment", "value": "1500000"}),
-        )?;
-        send(
-            "pledge_collateral",
-            &|_, account, loan| json!({"account_id": account, "loan_id": loan, "collateral_id": "1", "amount": "1200000"}),
-        )?;
+        send(&|vendor| MicrofinanceAction::PledgeCollateral {
+            loan_id: vendor.loan(),
+            owner: vendor.account(),
+            collateral_id: 1,
+            amount: Amount::new(1_200_000),
+        })?;
         let policy =
-            json!({"product_id": TAKINGS_PRODUCT, "guarantee_weight": "100", "collateral_weight": "50"});
-        self.execute("set_cover_policy", &[policy])?;
+            ProvisionCoverPolicy { guarantee: percent(100), collateral: percent(50), group: Percent::ZERO };
+        let set_policy = MicrofinanceAction::SetCoverPolicy { product_id: TAKINGS_PRODUCT, policy };
+        self.execute([(AccountId::ZERO, AgreementAction::Microfinance(set_policy))])?;
         let withdrawals: Vec<Transfer> = vendors
             .iter()
             .map(|vendor| payment(self.new_id(), vendor.account(), CASH.0, 3_000_000))

@@ -1,6 +1,6 @@
 //! Proofs of who requested an operation and who approved it. See `fen_proof::excerpt`.
 
-use super::fields::{digest_json, transfer_of};
+use super::fields::{digest_json, transfer_json, transfer_of};
 use super::stored::StoredDigest;
 use crate::exit::Failure;
 use crate::print::{self, Column, table};
@@ -11,7 +11,6 @@ use fen_book::callers::caller_in;
 use fen_book::loan::codes::EVENT_CODE;
 use fen_book::non_money::last_in;
 use fen_json::loans::LOAN_OPS;
-use fen_json::reply::JsonResponse as _;
 use fen_json::report::feed::write_non_money;
 use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
 use fen_proof::{Digest, Excerpt, RECORD_BYTES, TreeHash};
@@ -113,11 +112,6 @@ impl ExcerptReport {
     }
 
     pub(super) fn json(&self) -> Value {
-        let transfer = |transfer: &Transfer| {
-            let mut text = String::new();
-            transfer.write(&mut text);
-            serde_json::from_str::<Value>(&text).unwrap_or(Value::Null)
-        };
         if let Some(order) = &self.order {
             return json!({
                 "proves": "order", "asked_by": self.requested_by, "record": self.index, "order": order,
@@ -128,7 +122,7 @@ impl ExcerptReport {
         let loan = loan_posting(&last).map(|_| last.user_data_128.to_string());
         json!({
             "proves": "caller", "asked_by": self.requested_by, "loan": loan, "event": event_of(&last).filter(|_| loan.is_some()),
-            "record": self.index, "transfers": self.transfers.iter().map(transfer).collect::<Vec<_>>(),
+            "record": self.index, "transfers": self.transfers.iter().map(transfer_json).collect::<Vec<_>>(),
             "digest": digest_json(&self.digest),
         })
     }

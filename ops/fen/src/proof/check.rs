@@ -1,11 +1,10 @@
 //! `fen proof check`: verifies a file using only a public key, and reports what it proves.
 
 use super::caller::ExcerptReport;
-use super::fields::{digest_json, transfer_of};
+use super::fields::{digest_json, transfer_json, transfer_of};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, count};
 use clap::Args;
-use fen_json::reply::JsonResponse as _;
 use fen_proof::{Checked, Digest, Excerpt, PublicKey, check};
 use serde_json::{Value, json};
 use std::fmt::Display;
@@ -87,9 +86,7 @@ fn checked_json(checked: &Checked) -> Value {
     match checked {
         Checked::Digest(digest) => json!({ "proves": "digest", "digest": digest_json(digest) }),
         Checked::Inclusion { record, index, digest } => {
-            let mut text = String::new();
-            transfer_of(record).write(&mut text);
-            let transfer: Value = serde_json::from_str(&text).unwrap_or(Value::Null);
+            let transfer = transfer_json(&transfer_of(record));
             json!({ "proves": "inclusion", "record": index, "transfer": transfer, "digest": digest_json(digest) })
         }
         Checked::Consistency { older, newer } => {

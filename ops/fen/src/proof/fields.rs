@@ -1,6 +1,7 @@
 //! Digests and transfers as they appear in the reports of `fen proof`.
 
 use data_encoding::HEXLOWER;
+use fen_json::reply::TransferResponse;
 use fen_ledger::Transfer;
 use fen_proof::{Digest, RECORD_BYTES};
 use serde_json::{Value, json};
@@ -20,6 +21,10 @@ pub(super) fn digest_json(digest: &Digest) -> Value {
         "identity": format!("{:016x}", digest.identity), "date": digest.date, "clock": digest.clock,
         "books": hex, "totals": totals.collect::<Vec<_>>(),
     })
+}
+
+pub(super) fn transfer_json(transfer: &Transfer) -> Value {
+    json!(TransferResponse::from(transfer))
 }
 
 pub(super) fn transfer_of(record: &[u8; RECORD_BYTES]) -> Transfer {
