@@ -320,10 +320,10 @@ impl Plan {
             return invalid(format!("--transfers {}: must be 1 to 100,000,000,000", self.transfers));
         }
         if self.rejected_percent > 100 || self.cross_shard_percent.is_some_and(|percent| percent > 100) {
-            return invalid("--refused and --crossing must be percentages from 0 to 100".to_owned());
+            return invalid("--rejected and --cross-shard must be percentages from 0 to 100".to_owned());
         }
         if !(1..=1_024).contains(&self.clients) || !(1..=64).contains(&self.in_flight) {
-            return invalid("--clients must be 1 to 1,024, and --under-way 1 to 64".to_owned());
+            return invalid("--clients must be 1 to 1,024, and --in-flight 1 to 64".to_owned());
         }
         if self.scenario == Scenario::Receivables && (!self.batch.is_multiple_of(2) || self.accounts < 30) {
             return invalid(
@@ -333,7 +333,7 @@ impl Plan {
         }
         if self.scenario == Scenario::Decisions && self.in_flight != 1 {
             return invalid(
-                "in the decisions scenario each client waits for every response: omit --under-way".to_owned(),
+                "in the decisions scenario each client waits for every response: omit --in-flight".to_owned(),
             );
         }
         if self.all_due && self.scenario != Scenario::DayEnd {
@@ -363,7 +363,7 @@ impl Plan {
             return invalid("shards and failover require a cluster: pass --replicas 3");
         }
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
-            return invalid("--crossing requires at least two shards: pass --replicas 3 --shards 2");
+            return invalid("--cross-shard requires at least two shards: pass --replicas 3 --shards 2");
         }
         if !(1..=64).contains(&self.processes) {
             return invalid("--processes must be 1 to 64");

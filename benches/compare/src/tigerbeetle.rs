@@ -228,7 +228,7 @@ impl BenchWorkload {
 
     fn measure_fen(&self, options: &CompareOptions<'_>) -> CompareResult<Measurement> {
         let mut command = Command::new(options.fen);
-        command.args(["bench", "transfers", "--server", "--under-way=1", "--json"]);
+        command.args(["bench", "transfers", "--server", "--in-flight=1", "--json"]);
         command.arg(format!("--replicas={}", self.replicas));
         command.arg(format!("--accounts={}", self.accounts));
         command.arg(format!("--batch={}", self.batch));

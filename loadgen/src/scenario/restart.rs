@@ -46,8 +46,8 @@ fn command(program: &Path, plan: &Plan, part: RestartRole, data_dir: &Path) -> C
         ("--transfers", plan.transfers),
         ("--batch", u64::from(plan.batch)),
         ("--clients", u64::from(plan.clients)),
-        ("--under-way", u64::from(plan.in_flight)),
-        ("--refused", u64::from(plan.rejected_percent)),
+        ("--in-flight", u64::from(plan.in_flight)),
+        ("--rejected", u64::from(plan.rejected_percent)),
         ("--seed", plan.seed),
     ];
     for (name, number) in numbers {

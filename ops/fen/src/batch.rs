@@ -45,7 +45,7 @@ use std::time::Instant;
   fen batch submit loans.csv --rules ops/examples/batch.toml --data ./books --by anna
   fen batch release LOANS-2026-03 --data ./books --by bo
   fen batch status --data ./books
-  fen batch result LOANS-2026-03 --data ./books --form pain.002 --out answer.xml
+  fen batch result LOANS-2026-03 --data ./books --format pain.002 --out answer.xml
   fen batch item LOANS-2026-03 E2E-77 --data ./books
   fen batch statement 1001 --from 2026-03-02 --data ./books
   fen batch statement 1001 --from 2026-03-02 --endpoint 127.0.0.1:7001 --certificates fen-dev
@@ -122,7 +122,7 @@ struct BatchStatusArguments {
 #[command(
     name = "result",
     after_help = "Example:
-  fen batch result SALARIES-2026-03 --data ./books --form csv --out outcomes.csv"
+  fen batch result SALARIES-2026-03 --data ./books --format csv --out outcomes.csv"
 )]
 struct ResultArguments {
     /// The file's message id.
@@ -133,8 +133,8 @@ struct ResultArguments {
     #[command(flatten)]
     place: BatchLocation,
     /// The format.
-    #[arg(long, value_enum, default_value_t = ResultFormat::Csv)]
-    form: ResultFormat,
+    #[arg(long, value_enum, default_value_t = ResultFormat::Csv, alias = "form")]
+    format: ResultFormat,
     /// Write to this file [default: standard output].
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
@@ -152,8 +152,8 @@ enum ResultFormat {
 }
 
 impl From<ResultFormat> for Answer {
-    fn from(form: ResultFormat) -> Self {
-        match form {
+    fn from(format: ResultFormat) -> Self {
+        match format {
             ResultFormat::Csv => Self::Csv,
             ResultFormat::Ndjson => Self::Ndjson,
             ResultFormat::StatusReport => Self::StatusReport,
@@ -422,18 +422,18 @@ fn execute_file(
 fn run_result(arguments: &ResultArguments) -> Result<Exit, Failure> {
     let bank = arguments.place.open_existing()?;
     let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
-    write_result(&bank, &entry, arguments.form, arguments.out.as_deref())?;
+    write_result(&bank, &entry, arguments.format, arguments.out.as_deref())?;
     Ok(Exit::Done)
 }
 
 fn write_result(
     bank: &LedgerWithPaymentFiles,
     entry: &BatchEntry,
-    form: ResultFormat,
+    format: ResultFormat,
     out: Option<&Path>,
 ) -> Result<(), Failure> {
     write_atomically(out, |out| {
-        bank.files().write_report(entry, form.into(), out).map_err(|error| entry_failure(entry, error))
+        bank.files().write_report(entry, format.into(), out).map_err(|error| entry_failure(entry, error))
     })
 }
 

@@ -34,11 +34,11 @@ const OWN_CONNECTIONS_MAX: u32 = 256;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen bench transfers --accounts 1000000 --report transfers.html
-  fen bench transfers --server --duration 30 --under-way 1
+  fen bench transfers --server --duration 30 --in-flight 1
   fen bench scale --nodes 3,6,12,24 --workload loans --report scale.html
   fen bench singles --clients 32 --replicas 3
   fen bench restart --transfers 10000000 --json
-  fen bench transfers --replicas 3 --shards 4 --crossing 10 --processes 2
+  fen bench transfers --replicas 3 --shards 4 --cross-shard 10 --processes 2
   fen bench day-end --loans 1000000
   fen bench aging --years 5 --loans 200000
   fen bench interest --accounts 1000000
@@ -127,8 +127,8 @@ pub(crate) struct Arguments {
     #[arg(long, default_value_t = 1)]
     processes: u32,
     /// Commands that each client has in flight [default: 4; singles and decisions 1, mixed 2].
-    #[arg(long)]
-    under_way: Option<u32>,
+    #[arg(long, alias = "under-way")]
+    in_flight: Option<u32>,
     /// Send this many commands per second instead of as many as possible. Latency counts from when a command was due. With `scale`: per shard, and it may be a fraction.
     #[arg(long)]
     rate: Option<f64>,
@@ -142,11 +142,11 @@ pub(crate) struct Arguments {
     #[arg(long, value_enum, default_value = "uniform")]
     hot: AccountSelectionMode,
     /// The percentage of transfers between two shards [default: as accounts are chosen].
-    #[arg(long, value_name = "PERCENT", conflicts_with = "endpoint")]
-    crossing: Option<u8>,
+    #[arg(long, value_name = "PERCENT", conflicts_with = "endpoint", alias = "crossing")]
+    cross_shard: Option<u8>,
     /// The percentage of transfers that are rejected for lack of funds.
-    #[arg(long, value_name = "PERCENT", default_value_t = 0)]
-    refused: u8,
+    #[arg(long, value_name = "PERCENT", default_value_t = 0, alias = "refused")]
+    rejected: u8,
     /// Stop sending after this many seconds.
     #[arg(long)]
     seconds: Option<u64>,
@@ -304,7 +304,7 @@ impl Arguments {
             transfers: self.transfers.unwrap_or(defaults.transfers),
             batch: self.batch.unwrap_or(defaults.batch),
             clients: self.clients.unwrap_or(defaults.clients),
-            in_flight: self.under_way.unwrap_or(defaults.in_flight),
+            in_flight: self.in_flight.unwrap_or(defaults.in_flight),
             ids: match self.ids {
                 TransferIdScheme::Time => IdScheme::Time,
                 TransferIdScheme::Random => IdScheme::Random,
@@ -314,8 +314,8 @@ impl Arguments {
                 AccountSelectionMode::Zipf => AccountDistribution::Zipf,
             },
             processes: self.processes,
-            cross_shard_percent: self.crossing,
-            rejected_percent: self.refused,
+            cross_shard_percent: self.cross_shard,
+            rejected_percent: self.rejected,
             rate,
             file: match self.kind {
                 PaymentFileKind::Csv => FileKind::Csv,

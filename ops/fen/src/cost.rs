@@ -27,7 +27,7 @@ const REFERENCE_YUAN: f64 = 2.0;
   fen bench transfers --accounts 1000000 --json > run.json
   fen cost --run run.json --prices ops/examples/prices.toml
   for n in 1 2 4 8; do
-    fen bench transfers --replicas 3 --shards $n --crossing 0 --accounts 1000000 --json > $n.json; done
+    fen bench transfers --replicas 3 --shards $n --cross-shard 0 --accounts 1000000 --json > $n.json; done
   fen cost --run 1.json --run 2.json --run 4.json --run 8.json --prices ops/examples/prices.toml
   fen cost --run run.json --prices ops/examples/prices.toml --payments-per-day 30000000
   fen bench scale --workload cross-shard --method accounting --json > scale.json

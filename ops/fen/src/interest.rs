@@ -44,10 +44,10 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with = "json")]
     table: bool,
     /// Also show how each posting was calculated: balances, days and rates.
-    #[arg(long)]
-    reckoned: bool,
-    /// With --reckoned: show every day on its own line.
-    #[arg(long, requires = "reckoned")]
+    #[arg(long, alias = "reckoned")]
+    breakdown: bool,
+    /// With --breakdown: show every day on its own line.
+    #[arg(long, requires = "breakdown")]
     daily: bool,
 }
 
@@ -66,7 +66,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             status.help(),
         ))
     })?;
-    let details = if arguments.reckoned { calculate_details(&deposit, arguments.daily)? } else { Vec::new() };
+    let details =
+        if arguments.breakdown { calculate_details(&deposit, arguments.daily)? } else { Vec::new() };
     if arguments.table {
         let detail_tables = details.iter().map(|detail| {
             let last = detail.to.plus_days(-1).unwrap_or(detail.to);
@@ -82,7 +83,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     }
     let detail: Vec<Value> =
         details.iter().map(|detail| interest_breakdown::as_json(detail, currency)).collect();
-    print_stdout(&json_line(&earned, currency, arguments.reckoned.then_some(detail)))?;
+    print_stdout(&json_line(&earned, currency, arguments.breakdown.then_some(detail)))?;
     Ok(Exit::Done)
 }
 

@@ -1,4 +1,4 @@
-//! Shows how interest was calculated, as text or JSON: `fen deposit interest` and `fen interest --reckoned`.
+//! Shows how interest was calculated, as text or JSON: `fen deposit interest` and `fen interest --breakdown`.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};

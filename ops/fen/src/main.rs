@@ -76,6 +76,7 @@ mod decision;
 mod demo;
 mod deposit;
 mod dev;
+mod document;
 mod encoding;
 mod errors;
 mod exec;
@@ -97,7 +98,6 @@ mod manual;
 mod microfinance;
 mod model;
 mod order;
-mod paper;
 mod portfolio;
 mod print;
 mod product;
@@ -179,6 +179,8 @@ enum Command {
     Deposit(deposit::Arguments),
     Demo(demo::Arguments),
     Dev(dev::Arguments),
+    #[command(alias = "paper")]
+    Document(document::Arguments),
     Exec(exec::Arguments),
     Export(export::Arguments),
     Feed(feed::Arguments),
@@ -190,7 +192,6 @@ enum Command {
     Loan(loan::Arguments),
     Manual(manual::ManualArguments),
     Model(model::Arguments),
-    Paper(paper::Arguments),
     Pay(transfer::PayArguments),
     Portfolio(portfolio::Arguments),
     Post(transfer::PostReservationArguments),
@@ -285,7 +286,7 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Hold(_)
             | Command::Import(_)
             | Command::Loan(_)
-            | Command::Paper(_)
+            | Command::Document(_)
             | Command::Pay(_)
             | Command::Post(_)
             | Command::Product(_)
@@ -336,7 +337,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Loan(arguments) => loan::run(arguments, fen.json),
         Command::Manual(arguments) => manual::manual(arguments),
         Command::Model(arguments) => model::run(arguments, fen.json),
-        Command::Paper(arguments) => paper::run(arguments, fen.json),
+        Command::Document(arguments) => document::run(arguments, fen.json),
         Command::Pay(arguments) => transfer::pay(arguments, fen.json),
         Command::Portfolio(arguments) => portfolio::run(arguments, fen.json),
         Command::Post(arguments) => transfer::post(arguments, fen.json),

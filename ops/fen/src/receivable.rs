@@ -25,7 +25,7 @@ use serde_json::json;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen receivable confirm 2001 3001 1000000.00 --due 2026-06-30 --id 8001 --data ./books
-  fen receivable pass 8001 3001 4001 400000.00 --data ./books
+  fen receivable assign 8001 3001 4001 400000.00 --data ./books
   fen receivable sell 8001 4001 1 400000.00 --rate 3.6 --data ./books
   fen receivable show 8001 --data ./books
   fen receivable list 4001 --data ./books
@@ -40,7 +40,8 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum ReceivableCommand {
     Confirm(ConfirmReceivableArguments),
-    Pass(AssignReceivableArguments),
+    #[command(alias = "pass")]
+    Assign(AssignReceivableArguments),
     Sell(SellReceivableArgs),
     /// Show who holds a receivable, and how it changed hands.
     Show {
@@ -142,7 +143,7 @@ fn parse_percent(text: &str) -> Result<Percent, String> {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
         ReceivableCommand::Confirm(options) => confirm(options, json),
-        ReceivableCommand::Pass(options) => assign_part(&options.part, json),
+        ReceivableCommand::Assign(options) => assign_part(&options.part, json),
         ReceivableCommand::Sell(options) => sell(options, json),
         ReceivableCommand::Show { receivable, books } => show(*receivable, books.open()?.as_ref(), json),
         ReceivableCommand::List { account, books } => list(*account, books.open()?.as_ref(), json),

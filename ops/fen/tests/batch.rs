@@ -92,7 +92,7 @@ impl Bank {
 
     fn result(&self, id: &str, form: &str) -> String {
         let data = self.data();
-        let output = run(&["batch", "result", id, "--data", text(&data), "--form", form], b"");
+        let output = run(&["batch", "result", id, "--data", text(&data), "--format", form], b"");
         assert_eq!(code(&output), 0, "{}", stderr_text(&output));
         stdout_text(&output)
     }

@@ -104,7 +104,7 @@ fn several_client_processes_pay_between_shards_and_are_verified() {
     let data = directory.path().join("books");
     let arguments = ["bench", "singles", "--replicas", "3", "--shards", "2", "--clients", "4", "--processes"];
     let more =
-        ["2", "--accounts", "100", "--transfers", "600", "--crossing", "20", "--refused", "5", "--json"];
+        ["2", "--accounts", "100", "--transfers", "600", "--cross-shard", "20", "--rejected", "5", "--json"];
     let output = run(&[&arguments[..], &more, &["--data", text(&data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{}{}", stdout_text(&output), stderr_text(&output));
     let report = last_line(&output);
@@ -178,9 +178,9 @@ fn usage_errors_are_reported() {
         (&["bench", "day-end", "--endpoint", "127.0.0.1:1"], "--endpoint"),
         (&["bench", "failover", "--endpoint", "127.0.0.1:1"], "--endpoint"),
         (&["bench", "shenzhen", "--loans", "29"], "30 due days"),
-        (&["bench", "transfers", "--replicas", "3", "--crossing", "5"], "--shards 2"),
+        (&["bench", "transfers", "--replicas", "3", "--cross-shard", "5"], "--shards 2"),
         (&["bench", "repay", "--replicas", "3", "--processes", "2"], "--processes"),
-        (&["bench", "transfers", "--refused", "101"], "0 to 100"),
+        (&["bench", "transfers", "--rejected", "101"], "0 to 100"),
         (&["bench", "transfers", "--replicas", "2"], "--replicas"),
         (&["bench", "transfers", "--shards", "2"], "--replicas 3"),
         (&["bench", "repay", "--batch", "1025"], "1024"),

@@ -170,7 +170,7 @@ async fn file_above_submitter_limit_needs_approval() {
     bank.fen("rel", &["batch", "run"]);
     assert!(paid(), "{released}");
     bank.write("standing.csv", &file("60.00"));
-    let standing = bank.fen("sub", &["batch", "standing", "give", "standing.csv", "--every", "month"]);
+    let standing = bank.fen("sub", &["batch", "standing", "create", "standing.csv", "--every", "month"]);
     assert!(standing.contains("exceeds the limit of person/sub"), "{standing}");
     // Several small files cannot exceed the daily limit together.
     let submitted = [("P-1", "60.01"), ("P-2", "40.02"), ("P-3", "39.99")].map(|(name, amount)| {
@@ -182,7 +182,7 @@ async fn file_above_submitter_limit_needs_approval() {
     let created = [("S-2", "60.01"), ("S-3", "40.00"), ("S-4", "39.99")].map(|(name, amount)| {
         bank.write("standing.csv", &file(amount).replace("S-1", name));
         let every_day = ["--every", "day", "--from", "2099-01-01"];
-        bank.fen("tom", &[&["batch", "standing", "give", "standing.csv"][..], &every_day].concat())
+        bank.fen("tom", &[&["batch", "standing", "create", "standing.csv"][..], &every_day].concat())
     });
     let is_rejected = |reply: &String| reply.contains("does not reach so far on one of its days");
     assert_eq!(created.each_ref().map(is_rejected), [false, true, false], "{created:?}");

@@ -22,7 +22,7 @@ use std::path::PathBuf;
 /// Standing instructions: recurring payments and collections, executed at day-end.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  fen batch standing give rents.csv --every month --by anna --data ./books
+  fen batch standing create rents.csv --every month --by anna --data ./books
   fen batch standing list --data ./books
   fen batch standing cancel RENT-77 --by anna --data ./books
   fen batch standing erase RENT-77 --data ./books
@@ -41,8 +41,9 @@ pub(super) struct Arguments {
 enum StandingInstructionCommand {
     /// Create standing instructions from the items of a file
     #[command(after_help = "Example:
-  fen batch standing give rents.csv --every month --by anna --data ./books")]
-    Give(CreateInstructionArguments),
+  fen batch standing create rents.csv --every month --by anna --data ./books")]
+    #[command(alias = "give")]
+    Create(CreateInstructionArguments),
     /// List standing instructions
     #[command(after_help = "Example:
   fen batch standing list --data ./books")]
@@ -137,7 +138,7 @@ fn date(date: BusinessDate) -> String {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        StandingInstructionCommand::Give(arguments) => create(arguments, json),
+        StandingInstructionCommand::Create(arguments) => create(arguments, json),
         StandingInstructionCommand::List { place: location } => {
             let bank = location.open_existing()?;
             let instructions = bank.files().list_standing_instructions().map_err(failure)?;

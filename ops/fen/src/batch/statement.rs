@@ -24,7 +24,7 @@ const PAGE_ENTRIES: u32 = 4_096;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen batch statement 1001 --from 2026-03-01 --to 2026-03-31 --data ./books --out statement.xml
-  fen batch statement 1001 --from 2026-03-02 --form camt.054 --endpoint 127.0.0.1:7001 --certificates fen-dev
+  fen batch statement 1001 --from 2026-03-02 --format camt.054 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 For a business date that is still open, the statement has an interim balance (ITBD) instead of a closing balance (CLBD). End-to-end ids, names,
 IBANs and remittance information come from the stored payment files.")]
@@ -38,8 +38,8 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
     to: Option<Day>,
     /// The message type.
-    #[arg(long, value_enum, default_value_t = CamtMessageKind::Statement)]
-    form: CamtMessageKind,
+    #[arg(long, value_enum, default_value_t = CamtMessageKind::Statement, alias = "form")]
+    format: CamtMessageKind,
     #[command(flatten)]
     books: LedgerArguments,
     /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     if to < from {
         return Err(Failure::usage(text!("cli-common-from-is-later-than-to")));
     }
-    let kind = match arguments.form {
+    let kind = match arguments.format {
         CamtMessageKind::Statement => StatementMessageType::Statement,
         CamtMessageKind::Notification => StatementMessageType::Notification,
     };

@@ -3,9 +3,9 @@
 use super::selection::{LoanSelection, borrower_details, case_json, format_amount, format_report};
 use crate::books::LedgerArguments;
 use crate::customer;
+use crate::document::{self, DocumentOptions};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::order;
-use crate::paper::{self, DocumentOptions};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_connection::Connection;
@@ -227,7 +227,7 @@ pub(super) fn remind(arguments: &RemindArguments, json: bool) -> Result<Exit, Fa
     let earlier = loans.len() - reminded;
     let mut text = translate_line!("cli-collections-reminded", reminded, earlier);
     if let Some(folder) = &arguments.letters {
-        paper::write_reminders(&arguments.documents, &loans, folder)?;
+        document::write_reminders(&arguments.documents, &loans, folder)?;
         text += &translate_line!("cli-collections-letters", folder = folder.display());
     }
     let document = json!({"reminded": reminded, "already_reminded": earlier, "folder": arguments.letters});

@@ -126,7 +126,7 @@ fn statement_shows_payer_texts_until_erased() {
         texts(&payee_statement, "InstrId").is_empty(),
         "the payer's instruction id is not disclosed to the payee"
     );
-    let paid = bank.statement(&[&payer, "--from", "2026-03-02", "--form", "camt.054"]);
+    let paid = bank.statement(&[&payer, "--from", "2026-03-02", "--format", "camt.054"]);
     assert_eq!(texts(&paid, "InstrId"), ["I-INVOICE-4711", "I-INVOICE-4712"]);
     assert_eq!((texts(&paid, "PmtInfId"), texts(&paid, "Nm")), (vec!["B-1"; 2], vec!["Jörg Weiß"; 2]));
     // The status report refers to the same entries.
@@ -172,7 +172,7 @@ fn open_day_has_no_closing_balance() {
     let ids = [
         id(&["--from", "2026-03-02"]),
         id(&["--from", "2026-03-01", "--to", "2026-03-02"]),
-        id(&["--from", "2026-03-02", "--form", "camt.054"]),
+        id(&["--from", "2026-03-02", "--format", "camt.054"]),
         [texts(&interim, "MsgId")[0].to_owned(), texts(&interim, "Id")[0].to_owned()],
     ];
     for (index, one) in ids.iter().enumerate() {

@@ -236,7 +236,7 @@ fn atomic_files_loans_and_collections_work_across_shards() {
         "id,act,debit_account,credit_account,amount,currency\nRENT,transfer,{payer},{payee},1.00,CNY\n"
     );
     write_file("rent.csv", &rent);
-    let give = ["standing", "give", "rent.csv", "--every", "day", "--by", "anna"];
+    let give = ["standing", "create", "rent.csv", "--every", "day", "--by", "anna"];
     assert_eq!(batch(&nodes, &endpoints, "batches", &give)[0]["given"], 1);
     let before: u64 = posted(&endpoints, payee, "credits_posted").parse().unwrap();
     let closed = nodes.run_ok(&["day-end", "run", "--through", &today, "--endpoint", &endpoints, "--json"]);

@@ -29,14 +29,21 @@ fn day_end_executes_standing_instructions() {
          SPORT,transfer,3,2,,1.00,CNY,2026-03-05,\n\
          PAST,transfer,3,2,,1.00,CNY,2026-03-01,\n",
     );
-    let create_args = ["standing", "give", fen::text(&file), "--every", "month", "--by", "anna"];
+    let create_args = ["standing", "create", fen::text(&file), "--every", "month", "--by", "anna"];
     let (exit, lines) = bank.batch(&create_args);
     assert_eq!((exit, &lines[0]["given"]), (1, &json!(3)));
     assert_eq!(lines[0]["refused"][0]["name"], "PAST");
     assert_eq!(bank.batch(&create_args).1[0]["known"], 3);
     let rules = bank.file("rules.toml", "[release]\nabove = \"2\"\n");
-    let (_, lines) =
-        bank.batch(&["standing", "give", fen::text(&file), "--every", "month", "--rules", fen::text(&rules)]);
+    let (_, lines) = bank.batch(&[
+        "standing",
+        "create",
+        fen::text(&file),
+        "--every",
+        "month",
+        "--rules",
+        fen::text(&rules),
+    ]);
     let reason = &lines[0]["refused"][0];
     assert!(
         reason["name"] == "RENT" && reason["reason"].as_str().unwrap().contains("second person"),
@@ -95,7 +102,7 @@ fn instruction_is_recognised_after_spreadsheet_resave() {
             "id,act,debit_account,credit_account,amount,currency,on\n{id},transfer,3,2,1.00,CNY,2027-03-05\n"
         );
         let file = bank.file("list.csv", &list);
-        let (_, lines) = bank.batch(&["standing", "give", fen::text(&file), "--every", "month"]);
+        let (_, lines) = bank.batch(&["standing", "create", fen::text(&file), "--every", "month"]);
         assert_eq!(lines[0][outcome], 1, "{id}: {lines:?}");
     }
 }

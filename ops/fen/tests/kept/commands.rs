@@ -3,6 +3,27 @@
 use crate::nodes::fen;
 use std::collections::BTreeSet;
 
+/// The hidden aliases of commands, each with the primary name. The help omits them.
+const COMMAND_ALIASES: [(&str, &str); 3] = [
+    ("paper", "document"),
+    ("batch standing give", "batch standing create"),
+    ("receivable pass", "receivable assign"),
+];
+
+/// The hidden aliases of flags: the command, the alias, a valid value if it takes one, and the primary name.
+const FLAG_ALIASES: [(&str, &str, Option<&str>, &str); 6] = [
+    ("batch result", "--form", Some("csv"), "--format"),
+    ("batch statement", "--form", Some("camt.054"), "--format"),
+    ("bench", "--crossing", Some("1"), "--cross-shard"),
+    ("bench", "--refused", Some("1"), "--rejected"),
+    ("bench", "--under-way", Some("1"), "--in-flight"),
+    ("interest", "--reckoned", None, "--breakdown"),
+];
+
+fn words(text: &str) -> Vec<String> {
+    text.split_whitespace().map(str::to_owned).collect()
+}
+
 fn help(command: &[String]) -> String {
     let output = fen().args(command).arg("--help").output().unwrap();
     assert!(output.status.success(), "fen {command:?} --help");
@@ -50,14 +71,28 @@ fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
     subcommands
 }
 
-/// Returns all commands, flags and values, one per line.
+/// Returns all commands, flags and values, one per line, including the hidden aliases that `fen` accepts.
 pub(crate) fn list_all() -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     let mut pending = vec![Vec::new()];
+    for (alias, primary) in COMMAND_ALIASES {
+        let summary = |command: &str| help(&words(command)).lines().next().map(str::to_owned);
+        assert_eq!(summary(alias), summary(primary), "fen {alias}");
+        pending.push(words(alias));
+    }
     while let Some(command) = pending.pop() {
         for subcommand in list(&command, &mut lines) {
             pending.push(command.iter().cloned().chain([subcommand]).collect());
         }
+    }
+    for (command, alias, value, primary) in FLAG_ALIASES {
+        // An unknown flag before `--help` is an error.
+        help(&words(&format!("{command} {alias} {}", value.unwrap_or_default())));
+        let prefix = format!("fen {command} {primary}");
+        let suffixes = lines.iter().filter_map(|line| line.strip_prefix(&prefix));
+        let suffixes = suffixes.filter(|suffix| suffix.is_empty() || suffix.starts_with(' '));
+        let aliased: Vec<String> = suffixes.map(|suffix| format!("fen {command} {alias}{suffix}")).collect();
+        lines.extend(aliased);
     }
     lines
 }

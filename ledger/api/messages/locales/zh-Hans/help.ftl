@@ -133,7 +133,7 @@ help-fen-batch = 付款和贷款文件：检查、提交、跟踪、报告结果
           fen batch submit loans.csv --rules ops/examples/batch.toml --data ./books --by anna
           fen batch release LOANS-2026-03 --data ./books --by bo
           fen batch status --data ./books
-          fen batch result LOANS-2026-03 --data ./books --form pain.002 --out answer.xml
+          fen batch result LOANS-2026-03 --data ./books --format pain.002 --out answer.xml
           fen batch item LOANS-2026-03 E2E-77 --data ./books
           fen batch statement 1001 --from 2026-03-02 --data ./books
           fen batch statement 1001 --from 2026-03-02 --endpoint 127.0.0.1:7001 --certificates fen-dev
@@ -195,18 +195,18 @@ help-fen-batch-status = 查看已提交的文件，全部或其中一个
 help-fen-batch-result = 报告文件中每笔明细的结果
     .after-help =
         示例：
-          fen batch result SALARIES-2026-03 --data ./books --form csv --out outcomes.csv
+          fen batch result SALARIES-2026-03 --data ./books --format csv --out outcomes.csv
     .arg-MESSAGE-ID = { -message-id }
     .arg-initiator = { -initiator }
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
     .arg-files = { -files }
-    .arg-form = 格式
+    .arg-format = 格式
     .arg-out = { -out }
-    .value-form-csv = 每笔明细一行
-    .value-form-ndjson = 每笔明细一个 JSON 对象
-    .value-form-pain-002 = ISO 20022 付款状态报告
+    .value-format-csv = 每笔明细一行
+    .value-format-ndjson = 每笔明细一个 JSON 对象
+    .value-format-pain-002 = ISO 20022 付款状态报告
 
 help-fen-batch-release = 复核等待第二人的文件，并执行
     .after-help =
@@ -246,21 +246,21 @@ help-fen-batch-statement = 生成账户对账单（camt.053）或借贷通知（
     .after-help =
         示例：
           fen batch statement 1001 --from 2026-03-01 --to 2026-03-31 --data ./books --out statement.xml
-          fen batch statement 1001 --from 2026-03-02 --form camt.054 --endpoint 127.0.0.1:7001 --certificates fen-dev
+          fen batch statement 1001 --from 2026-03-02 --format camt.054 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
         对尚未日结的营业日期，对账单以临时余额（ITBD）代替期末余额（CLBD）。
         端到端编号、姓名、IBAN 和附言取自存放的付款文件。
     .arg-ACCOUNT = { -account }
     .arg-from = { -from }
     .arg-to = 截止营业日期（含当日）[默认：同一天]
-    .arg-form = 报文类型
+    .arg-format = 报文类型
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
     .arg-files = { -files }
     .arg-out = { -out }
-    .value-form-camt-053 = 账户对账单，含余额
-    .value-form-camt-054 = 借贷通知，不含余额
+    .value-format-camt-053 = 账户对账单，含余额
+    .value-format-camt-054 = 借贷通知，不含余额
 
 help-fen-batch-item = 查看一笔明细的记账：其转账，或其贷款业务的首笔转账
     .after-help =
@@ -309,7 +309,7 @@ help-fen-batch-encrypt = 加密存放的付款文件，包括以后的文件
 help-fen-batch-standing = 定期指令：日终执行的定期付款和扣款
     .after-help =
         示例：
-          fen batch standing give rents.csv --every month --by anna --data ./books
+          fen batch standing create rents.csv --every month --by anna --data ./books
           fen batch standing list --data ./books
           fen batch standing cancel RENT-77 --by anna --data ./books
           fen batch standing erase RENT-77 --data ./books
@@ -319,10 +319,10 @@ help-fen-batch-standing = 定期指令：日终执行的定期付款和扣款
 
         `fen day-end run` 以付款文件 STANDING-日期 执行当日的指令。对账单显示原文件中的收款人姓名和附言。
 
-help-fen-batch-standing-give = 按文件中的明细设置定期指令
+help-fen-batch-standing-create = 按文件中的明细设置定期指令
     .after-help =
         示例：
-          fen batch standing give rents.csv --every month --by anna --data ./books
+          fen batch standing create rents.csv --every month --by anna --data ./books
     .arg-FILE = 付款文件，可用 `fen batch submit` 支持的任何格式
     .arg-every = 频率：day、week 或 month，或其倍数，如 2weeks
     .arg-from = 首日，用于未写明日期的明细 [默认：下一营业日]
@@ -1179,8 +1179,8 @@ help-fen-interest = 按 JSON 格式的条款和收支计算存款的利息入账
         early {"{"}way: other_rate|lost_days|rate_cut|rate_of_time_held, annual_rate, less, days, part, held_rates [{"{"}months, annual_rate{"}"}]{"}"}、
         after_maturity {"{"}annual_rate, on: deposit|deposit_and_interest{"}"}。说明见 docs/deposit-terms.md。
     .arg-table = 以表格输出，而不是 JSON
-    .arg-reckoned = 同时显示每次入账的计算过程：余额、天数和利率
-    .arg-daily = 配合 --reckoned：每日单独一行
+    .arg-breakdown = 同时显示每次入账的计算过程：余额、天数和利率
+    .arg-daily = 配合 --breakdown：每日单独一行
 
 help-fen-loan = 查看贷款：状态、五级分类、欠款和分期
     .after-help =
@@ -1447,20 +1447,20 @@ help-fen-manual = 为每个命令生成手册页
 
 help-fen-model = 检查信用评分模型，并为申请人评分
 
-help-fen-paper = 为客户生成对账单、回单、还款计划、还款提醒和利率通知书（PDF 或 CSV）
+help-fen-document = 为客户生成对账单、回单、还款计划、还款提醒和利率通知书（PDF 或 CSV）
     .after-help =
         示例：
-          fen paper statement 1001 --month 2026-11 --data ./books
-          fen paper statement 1001 --from 2026-03-01 --to 2026-03-31 --language zh --out march.pdf --data ./books
-          fen paper statements --month 2026-11 --folder outbox --data ./books
-          fen paper statements --month 2026-11 --folder outbox --mail --data ./books
-          fen paper receipt 0193b1f0-7a4e-7000-8000-000000000005 --data ./books
-          fen paper schedule 5 --out schedule.csv --data ./books
+          fen document statement 1001 --month 2026-11 --data ./books
+          fen document statement 1001 --from 2026-03-01 --to 2026-03-31 --language zh --out march.pdf --data ./books
+          fen document statements --month 2026-11 --folder outbox --data ./books
+          fen document statements --month 2026-11 --folder outbox --mail --data ./books
+          fen document receipt 0193b1f0-7a4e-7000-8000-000000000005 --data ./books
+          fen document schedule 5 --out schedule.csv --data ./books
 
         行名、地址、文字和字体取自付款文件旁的 paper.toml：docs/paper.md。
         退出码：0 已生成，1 没有可写的内容，或没有字体含有姓名中的字。
 
-help-fen-paper-statement = 生成账户对账单
+help-fen-document-statement = 生成账户对账单
     .arg-ACCOUNT = { -deposit-account }
     .arg-from = { -from }
     .arg-to = { -to }
@@ -1472,7 +1472,7 @@ help-fen-paper-statement = 生成账户对账单
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-paper-statements = 为当月有分录的全部客户生成对账单，每个账户一个文件
+help-fen-document-statements = 为当月有分录的全部客户生成对账单，每个账户一个文件
     .arg-month = 月份
     .arg-folder = 存放文件的文件夹，如待寄送或待打印的文件夹
     .arg-csv = 生成 CSV，而不是 PDF
@@ -1483,7 +1483,7 @@ help-fen-paper-statements = 为当月有分录的全部客户生成对账单，�
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-paper-receipt = 生成付款回单
+help-fen-document-receipt = 生成付款回单
     .arg-PAYMENT = 付款编号
     .arg-out = { -paper-out }
     .arg-language = { -language }
@@ -1492,7 +1492,7 @@ help-fen-paper-receipt = 生成付款回单
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-paper-schedule = 生成贷款还款计划，含各期已还金额
+help-fen-document-schedule = 生成贷款还款计划，含各期已还金额
     .arg-LOAN = { -loan }
     .arg-out = { -paper-out }
     .arg-language = { -language }
@@ -1501,7 +1501,7 @@ help-fen-paper-schedule = 生成贷款还款计划，含各期已还金额
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-paper-reminder = 生成给逾期借款人的还款提醒
+help-fen-document-reminder = 生成给逾期借款人的还款提醒
     .arg-LOAN = { -loan }
     .arg-out = { -paper-out }
     .arg-language = { -language }
@@ -1510,7 +1510,7 @@ help-fen-paper-reminder = 生成给逾期借款人的还款提醒
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-paper-rate = 生成利率通知书：贷款或计息账户
+help-fen-document-rate = 生成利率通知书：贷款或计息账户
     .arg-ACCOUNT = { -deposit-account }
     .arg-loan = { -loan }
     .arg-from = 利率生效日 [默认：营业日期]
@@ -1802,7 +1802,7 @@ help-fen-receivable = 应收账款：确认买方对供应商的欠款，转让�
     .after-help =
         示例：
           fen receivable confirm 2001 3001 1000000.00 --due 2026-06-30 --id 8001 --data ./books
-          fen receivable pass 8001 3001 4001 400000.00 --data ./books
+          fen receivable assign 8001 3001 4001 400000.00 --data ./books
           fen receivable sell 8001 4001 1 400000.00 --rate 3.6 --data ./books
           fen receivable show 8001 --data ./books
           fen receivable list 4001 --data ./books
@@ -1822,7 +1822,7 @@ help-fen-receivable-confirm = 确认应收账款：买方欠供应商多少，�
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-receivable-pass = 把应收账款的一部分转给另一账户，用作付款
+help-fen-receivable-assign = 把应收账款的一部分转给另一账户，用作付款
     .arg-RECEIVABLE = { -receivable }
     .arg-FROM = 现持有人的账户
     .arg-TO = 受让人的账户

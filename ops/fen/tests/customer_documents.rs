@@ -50,7 +50,7 @@ impl Bank {
     /// Writes a document to a file and returns its content.
     fn write_document(&self, document: &str, name: &str) -> Vec<u8> {
         let path = self.path(name);
-        self.run_ok(&format!("paper {document} --out {}", text(&path)));
+        self.run_ok(&format!("document {document} --out {}", text(&path)));
         std::fs::read(path).unwrap()
     }
 }
@@ -75,9 +75,9 @@ fn a_customer_gets_statement_receipt_and_schedule() {
     for document in ["statement 1001", "receipt 77", "schedule 5", "rate --loan 5"] {
         assert!(is_pdf(&bank.write_document(document, "paper.pdf")), "{document}");
     }
-    let (exit, message) = bank.try_run("paper reminder 5");
+    let (exit, message) = bank.try_run("document reminder 5");
     assert_eq!((exit, message.contains("loan 5 is not past due")), (1, true), "{message}");
-    let (exit, message) = bank.try_run("paper statement 1001 --out statement.doc");
+    let (exit, message) = bank.try_run("document statement 1001 --out statement.doc");
     assert_eq!((exit, message.contains("must end in .pdf or .csv")), (2, true), "{message}");
 }
 
@@ -85,7 +85,8 @@ fn a_customer_gets_statement_receipt_and_schedule() {
 fn monthly_statements_cover_only_accounts_with_entries() {
     let bank = Bank::new();
     let outbox = bank.path("outbox");
-    let message = bank.run_ok(&format!("paper statements --month 2026-03 --csv --folder {}", text(&outbox)));
+    let message =
+        bank.run_ok(&format!("document statements --month 2026-03 --csv --folder {}", text(&outbox)));
     let files: Vec<String> = std::fs::read_dir(&outbox)
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
@@ -100,7 +101,7 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
     bank.run_ok("customer 1001 --email anna@mail.example");
     let (settings, mails, outbox) = (bank.path("books/batches"), bank.path("mails"), bank.path("outbox"));
     std::fs::create_dir_all(&settings).unwrap();
-    let send_command = format!("paper statements --month 2026-03 --csv --mail --folder {}", text(&outbox));
+    let send_command = format!("document statements --month 2026-03 --csv --mail --folder {}", text(&outbox));
     let (exit, message) = bank.try_run(&send_command);
     assert_eq!((exit, message.contains("2026-03-31 is not closed yet")), (1, true), "{message}");
     bank.run_ok("day-end run --through 2026-03-31");
@@ -145,7 +146,7 @@ fn chinese_pdf_reports_a_missing_font() {
     let settings = bank.path("books/batches");
     std::fs::create_dir_all(&settings).unwrap();
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\nfont = '/there/is/no/font.ttf'\n").unwrap();
-    let (exit, message) = bank.try_run("paper statement 1001");
+    let (exit, message) = bank.try_run("document statement 1001");
     assert_eq!((exit, message.contains("no installed font has the character")), (1, true), "{message}");
     // CSV output needs no font.
     let statement = String::from_utf8(bank.write_document("statement 1001", "statement.csv")).unwrap();
@@ -153,7 +154,7 @@ fn chinese_pdf_reports_a_missing_font() {
     // Installed fonts are found automatically.
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\n").unwrap();
     let path = bank.path("paper.pdf");
-    let (exit, message) = bank.try_run(&format!("paper statement 1001 --out {}", text(&path)));
+    let (exit, message) = bank.try_run(&format!("document statement 1001 --out {}", text(&path)));
     let has_font = Path::new("/usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc").exists();
     assert!(exit == 0 && is_pdf(&std::fs::read(&path).unwrap()) || !has_font && exit == 1, "{message}");
 }
@@ -164,7 +165,8 @@ impl Bank {
     }
 
     fn assert_rejected(&self, document: &str, reason: &str) {
-        let (exit, message) = self.try_run(&format!("paper {document} --out {}", text(&self.path("no.csv"))));
+        let (exit, message) =
+            self.try_run(&format!("document {document} --out {}", text(&self.path("no.csv"))));
         assert_eq!((exit, message.contains(reason)), (1, true), "{document}: {message}");
     }
 }
@@ -254,7 +256,7 @@ fn unprintable_name_fails_only_its_own_statement() {
     bank.run_ok("pay 1001 1002 5.00");
     let outbox = bank.path("outbox");
     let (exit, message) =
-        bank.try_run(&format!("paper statements --month 2026-03 --folder {}", text(&outbox)));
+        bank.try_run(&format!("document statements --month 2026-03 --folder {}", text(&outbox)));
     assert_eq!((exit, message.contains("no statement for account 1001")), (1, true), "{message}");
     assert!(is_pdf(&std::fs::read(outbox.join("statement-1002-2026-03.pdf")).unwrap()));
 }
