@@ -11,8 +11,8 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::payment_files::BatchOrder;
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
-    Answer, Connection, ConnectionError, ExportResponse, PendingReply, Query, RejectedRequest, RemoteReply,
-    StoredProduct, TextNodes,
+    Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
+    RemoteReply, StoredProduct, TextNodes,
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -133,86 +133,92 @@ impl Network {
         Ok(found)
     }
 
-    fn run_query(&self, query: Query) -> Result<Answer, ConnectionError> {
+    fn run_query(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         let client = self.client();
         Ok(match query {
             Query::Accounts { ids } => {
-                Answer::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                QueryResponse::Accounts(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.lookup_accounts(&ids).await }
                 })?)
             }
             Query::Positions { ids } => {
-                Answer::Positions(self.query_in_chunks(&ids, POSITIONS_MAX, |client, ids| {
+                QueryResponse::Positions(self.query_in_chunks(&ids, POSITIONS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.lookup_positions(&ids).await }
                 })?)
             }
             Query::Transfers { ids } => {
-                Answer::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                QueryResponse::Transfers(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.lookup_transfers(&ids).await }
                 })?)
             }
-            Query::Report { asked: request } => {
+            Query::Report { request } => {
                 let replies: Result<Vec<String>, ClientError> =
                     (request.clone().split_by_ids(REPORT_ITEMS_MAX).iter())
                         .map(|part| self.block_on(self.client().execute(&part.to_request_line())))
                         .collect();
-                Answer::Report(
+                QueryResponse::Report(
                     request
                         .parse_responses(&replies?)
                         .map_err(|_| ClientError::Garbled("report not supported by this release"))?,
                 )
             }
-            Query::Moved { loan, events } => Answer::Moved(self.block_on(client.moved(loan, &events))?),
+            Query::Moved { loan, events } => {
+                QueryResponse::Moved(self.block_on(client.moved(loan, &events))?)
+            }
             Query::AccountTransfers { filter } => {
-                Answer::AccountTransfers(self.block_on(client.account_transfers(&filter))?)
+                QueryResponse::AccountTransfers(self.block_on(client.account_transfers(&filter))?)
             }
-            Query::Statement { asked: request, after } => {
-                Answer::Statement(self.block_on(client.statement(&request, &after.unwrap_or_default()))?)
-            }
+            Query::Statement { request, after } => QueryResponse::Statement(
+                self.block_on(client.statement(&request, &after.unwrap_or_default()))?,
+            ),
             Query::LoanPostings { loan, direction, limit } => {
-                Answer::LoanPostings(self.block_on(client.loan_postings(loan, direction, limit))?)
+                QueryResponse::LoanPostings(self.block_on(client.loan_postings(loan, direction, limit))?)
             }
-            Query::AskedBy { ids } => {
-                Answer::AskedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+            Query::RequestedBy { ids } => {
+                QueryResponse::RequestedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.requested_by(&ids).await }
                 })?)
             }
             Query::OpenedBy { ids } => {
-                Answer::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
+                QueryResponse::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
                     async move { client.opened_by(&ids).await }
                 })?)
             }
             Query::FindTransfers { search, period, after } => {
                 let after = after.unwrap_or_default();
-                Answer::FindTransfers(self.block_on(client.search_transfers(&search, &period, &after))?)
+                QueryResponse::FindTransfers(
+                    self.block_on(client.search_transfers(&search, &period, &after))?,
+                )
             }
             Query::FindAccounts { search, period, after } => {
                 let after = after.unwrap_or_default();
-                Answer::FindAccounts(self.block_on(client.search_accounts(&search, &period, &after))?)
+                QueryResponse::FindAccounts(self.block_on(client.search_accounts(&search, &period, &after))?)
             }
-            Query::Turnover { asked: request } => Answer::Turnover(self.block_on(client.turnover(&request))?),
+            Query::Turnover { request } => QueryResponse::Turnover(self.block_on(client.turnover(&request))?),
             Query::TrialBalance { as_of } => {
-                Answer::TrialBalance(self.block_on(client.general_ledger(as_of))?)
+                QueryResponse::TrialBalance(self.block_on(client.general_ledger(as_of))?)
             }
-            Query::Portfolio {} => Answer::Portfolio(self.block_on(client.portfolio())?),
+            Query::Portfolio {} => QueryResponse::Portfolio(self.block_on(client.portfolio())?),
             Query::Products { ids } => {
                 let found = StoredProduct::parse_response(&self.execute_line(&StoredProduct::request(&ids))?);
-                Answer::Products(found.ok_or(ClientError::Garbled("malformed report"))?)
+                QueryResponse::Products(found.ok_or(ClientError::Garbled("malformed report"))?)
             }
-            Query::DayEnd {} => Answer::DayEnd(self.block_on(client.day_end_status())?),
-            Query::BeginOfDay { .. } => Answer::BeginOfDay(None),
-            Query::Digest {} => Answer::Digest(None),
-            Query::Batches { message_id } => Answer::Batches(self.batches(&message_id.unwrap_or_default())?),
+            Query::DayEnd {} => QueryResponse::DayEnd(self.block_on(client.day_end_status())?),
+            Query::BeginOfDay { .. } => QueryResponse::BeginOfDay(None),
+            Query::Digest {} => QueryResponse::Digest(None),
+            Query::Batches { message_id } => {
+                QueryResponse::Batches(self.batches(&message_id.unwrap_or_default())?)
+            }
             Query::Standing { which } => {
-                Answer::Standing(self.block_on(client.standing_instructions(which))?)
+                QueryResponse::Standing(self.block_on(client.standing_instructions(which))?)
             }
-            Query::Export { asked: request, after } => {
-                Answer::Export(self.export_page(&request, &after.unwrap_or_default())?)
+            Query::Export { request, after } => {
+                QueryResponse::Export(self.export_page(&request, &after.unwrap_or_default())?)
             }
         })
     }
@@ -270,7 +276,7 @@ impl Connection for Network {
         Ok(PendingReply::Remote(Box::new(receiver)))
     }
 
-    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         record_codes_blocking(|| self.run_query(query))
     }
 

@@ -2,7 +2,7 @@
 
 use crate::bank::small_bank;
 use crate::browser::Browser;
-use fen_connection::{Answer, Connection, ConnectionError, PendingReply, Query};
+use fen_connection::{Connection, ConnectionError, PendingReply, Query, QueryResponse};
 use fen_ledger::{Body, Ledger};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
@@ -27,7 +27,7 @@ impl Connection for SlowConnection {
         Connection::submit(&*self.ledger, command)
     }
 
-    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         if matches!(query, Query::Portfolio {}) {
             drop(
                 self.allowed_changed

@@ -95,7 +95,7 @@ struct EntryCallers {
 
 impl EntryCallers {
     fn of(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
-        let requested_by = connection.asked_by(entries.iter().map(|entry| entry.id).collect());
+        let requested_by = connection.requested_by(entries.iter().map(|entry| entry.id).collect());
         // A cluster of an earlier release does not support all of these queries.
         let or_empty = |found: Result<Vec<Option<String>>, ConnectionError>| match found {
             Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),

@@ -30,7 +30,7 @@ use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
 use fen_payments::ledger::LedgerError;
-use fen_workflows::files::{DueWork, FileEvent, LoadedRules, PaymentFilesError, ReportFormat as Answer};
+use fen_workflows::files::{DueWork, FileEvent, LoadedRules, PaymentFilesError, ReportFormat};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -151,7 +151,7 @@ enum ResultFormat {
     StatusReport,
 }
 
-impl From<ResultFormat> for Answer {
+impl From<ResultFormat> for ReportFormat {
     fn from(format: ResultFormat) -> Self {
         match format {
             ResultFormat::Csv => Self::Csv,

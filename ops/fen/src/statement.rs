@@ -118,7 +118,7 @@ impl Arguments {
         connection: &dyn Connection,
         ids: impl Iterator<Item = TransferId>,
     ) -> Result<Vec<Option<String>>, Failure> {
-        if self.who { Ok(connection.asked_by(ids.collect())?) } else { Ok(Vec::new()) }
+        if self.who { Ok(connection.requested_by(ids.collect())?) } else { Ok(Vec::new()) }
     }
 }
 

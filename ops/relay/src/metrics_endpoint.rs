@@ -62,7 +62,7 @@ pub(crate) fn format_report(report: &RelayReport) -> String {
         let TargetReport { target: name, up_to_date, lag_seconds, delivered, set_aside, position, .. } =
             target;
         let lag = if *up_to_date { "up to date".to_owned() } else { format!("{lag_seconds} s behind") };
-        let error_line = target.trouble.as_ref().map(|error_line| format!("\n  error: {error_line}"));
+        let error_line = target.error.as_ref().map(|error_line| format!("\n  error: {error_line}"));
         let dead_letter_line = (*set_aside > 0).then(|| {
             format!(
                 "\n  {set_aside} events are dead-lettered; resend them with `fen relay replay --webhook \

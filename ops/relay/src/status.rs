@@ -49,7 +49,8 @@ pub(crate) struct TargetReport {
     pub(crate) failures: u64,
     pub(crate) set_aside: u64,
     pub(crate) position: String,
-    pub(crate) trouble: Option<String>,
+    #[serde(rename = "trouble")]
+    pub(crate) error: Option<String>,
 }
 
 /// The `/status` response.
@@ -207,7 +208,7 @@ impl TargetStatus {
             failures: state.failures,
             set_aside: state.dead_lettered,
             position: state.position.clone(),
-            trouble: (!errors.is_empty()).then(|| errors.join("; ")),
+            error: (!errors.is_empty()).then(|| errors.join("; ")),
         }
     }
 }

@@ -225,7 +225,7 @@ mod tests {
         while statuses.report().targets[0].failures == 0 {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
-        assert_eq!(statuses.report().targets[0].trouble.as_deref(), Some(DISABLED));
+        assert_eq!(statuses.report().targets[0].error.as_deref(), Some(DISABLED));
         assert!(!is_ready(&webhook) && !delivery.is_finished());
         assert_eq!(webhook.dead_letters.count(), 0);
     }

@@ -118,7 +118,7 @@ fn callers(
     let mut requesters = Vec::new();
     for batch in entries.chunks(CALLERS_PER_QUERY) {
         let started = Instant::now();
-        requesters.extend(connection.asked_by(batch.to_vec())?);
+        requesters.extend(connection.requested_by(batch.to_vec())?);
         if started.elapsed() > CALLER_LOOKUP_BUDGET {
             break;
         }

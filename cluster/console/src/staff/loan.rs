@@ -90,8 +90,10 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("requesters of loan {number}, {}", ids.len());
-    let lookup =
-        session.slow_lookup((name, started), move |connection| connection.asked_by(ids.clone())).await.ok();
+    let lookup = session
+        .slow_lookup((name, started), move |connection| connection.requested_by(ids.clone()))
+        .await
+        .ok();
     let requesters =
         lookup.as_ref().and_then(|lookup| lookup.value_with_age.as_ref()).map(|(names, _)| names.as_slice());
     let refresh = lookup.as_ref().filter(|lookup| lookup.is_refreshing).map(|_| "soon");

@@ -237,7 +237,7 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
 /// wait for it.
 async fn requester(session: &Session, number: u128, started_at: Instant) -> Markup {
     let lookup = session.slow_lookup((format!("requester of {number}"), started_at), move |connection| {
-        Ok(connection.asked_by(vec![TransferId::new(number)])?.pop().flatten())
+        Ok(connection.requested_by(vec![TransferId::new(number)])?.pop().flatten())
     });
     let Ok(lookup) = lookup.await else { return html! {} };
     html! {

@@ -1,7 +1,9 @@
 //! The `Connection` implementation for an embedded ledger.
 
 use crate::products::lookup_products;
-use crate::{Answer, Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query};
+use crate::{
+    Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query, QueryResponse,
+};
 use fen_book::RecordNumber;
 use fen_json::command::ExecCommand;
 use fen_ledger::export::{self, ExportRequest, LINES_MAX, PageRequest};
@@ -19,52 +21,52 @@ impl Connection for Ledger {
         Ok(PendingReply::Ledger(Ledger::submit(self, command)?))
     }
 
-    fn read(&self, query: Query) -> ConnectionResult<Answer> {
+    fn read(&self, query: Query) -> ConnectionResult<QueryResponse> {
         Ok(match query {
-            Query::Accounts { ids } => Answer::Accounts(self.lookup_accounts(&ids)?),
-            Query::Positions { ids } => Answer::Positions(self.lookup_positions(&ids)?),
-            Query::Transfers { ids } => Answer::Transfers(self.lookup_transfers(&ids)?),
-            Query::Report { asked: request } => {
-                Answer::Report(self.look(move |book| request.compute_results(book))?)
+            Query::Accounts { ids } => QueryResponse::Accounts(self.lookup_accounts(&ids)?),
+            Query::Positions { ids } => QueryResponse::Positions(self.lookup_positions(&ids)?),
+            Query::Transfers { ids } => QueryResponse::Transfers(self.lookup_transfers(&ids)?),
+            Query::Report { request } => {
+                QueryResponse::Report(self.look(move |book| request.compute_results(book))?)
             }
-            Query::Moved { loan, events } => Answer::Moved(loan_event_amounts(self, loan, &events)?),
+            Query::Moved { loan, events } => QueryResponse::Moved(loan_event_amounts(self, loan, &events)?),
             Query::AccountTransfers { filter } => {
-                Answer::AccountTransfers(Ledger::account_transfers(self, &filter)?)
+                QueryResponse::AccountTransfers(Ledger::account_transfers(self, &filter)?)
             }
-            Query::Statement { asked: request, after } => Answer::Statement(statement(self, request, after)?),
+            Query::Statement { request, after } => QueryResponse::Statement(statement(self, request, after)?),
             Query::LoanPostings { loan, direction, limit } => {
-                Answer::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
+                QueryResponse::LoanPostings(Ledger::loan_postings(self, loan, direction, limit)?)
             }
-            Query::AskedBy { ids } => Answer::AskedBy(Ledger::requested_by(self, &ids)?),
-            Query::OpenedBy { ids } => Answer::OpenedBy(Ledger::opened_by(self, &ids)?),
+            Query::RequestedBy { ids } => QueryResponse::RequestedBy(Ledger::requested_by(self, &ids)?),
+            Query::OpenedBy { ids } => QueryResponse::OpenedBy(Ledger::opened_by(self, &ids)?),
             Query::FindTransfers { search, period, after } => {
-                Answer::FindTransfers(find_transfers(self, search, period, after.as_deref())?)
+                QueryResponse::FindTransfers(find_transfers(self, search, period, after.as_deref())?)
             }
             Query::FindAccounts { search, period, after } => {
-                Answer::FindAccounts(find_accounts(self, search, period, after.as_deref())?)
+                QueryResponse::FindAccounts(find_accounts(self, search, period, after.as_deref())?)
             }
-            Query::Turnover { asked: request } => Answer::Turnover(Ledger::turnover(self, &request)?),
-            Query::TrialBalance { as_of } => Answer::TrialBalance(match as_of {
+            Query::Turnover { request } => QueryResponse::Turnover(Ledger::turnover(self, &request)?),
+            Query::TrialBalance { as_of } => QueryResponse::TrialBalance(match as_of {
                 Some(date) => self.trial_balance_as_of(date)?,
                 None => Ledger::trial_balance(self)?,
             }),
-            Query::Portfolio {} => Answer::Portfolio(Ledger::portfolio(self)?),
-            Query::Products { ids } => Answer::Products(
+            Query::Portfolio {} => QueryResponse::Portfolio(Ledger::portfolio(self)?),
+            Query::Products { ids } => QueryResponse::Products(
                 lookup_products(self, ids)?.into_iter().map(|found| found.map(Into::into)).collect(),
             ),
-            Query::DayEnd {} => Answer::DayEnd(Ledger::day_end_status(self)?),
-            Query::BeginOfDay { date } => Answer::BeginOfDay(Some(self.start_of_day(date)?)),
-            Query::Digest {} => Answer::Digest(Some(Ledger::digest(self)?)),
+            Query::DayEnd {} => QueryResponse::DayEnd(Ledger::day_end_status(self)?),
+            Query::BeginOfDay { date } => QueryResponse::BeginOfDay(Some(self.start_of_day(date)?)),
+            Query::Digest {} => QueryResponse::Digest(Some(Ledger::digest(self)?)),
             Query::Batches { message_id } => {
                 let mut entries = Ledger::batches(self)?;
                 entries.retain(|entry| message_id.as_ref().is_none_or(|id| *id == entry.file.message_id));
-                Answer::Batches(entries)
+                QueryResponse::Batches(entries)
             }
             Query::Standing { which: selector } => {
-                Answer::Standing(Ledger::standing_instructions(self, selector)?)
+                QueryResponse::Standing(Ledger::standing_instructions(self, selector)?)
             }
-            Query::Export { asked: request, after } => {
-                Answer::Export(export_page(self, &request, after.as_deref())?)
+            Query::Export { request, after } => {
+                QueryResponse::Export(export_page(self, &request, after.as_deref())?)
             }
         })
     }

@@ -20,7 +20,7 @@ pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, report_query};
 pub use lines::execute_command;
 pub use products::StoredProduct;
-pub use query::{Answer, ExportResponse, LoanEventAmounts, Query};
+pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
 pub use texts::{TextNodes, TextsChunk};
 
 use fen_book::Reply;
@@ -52,7 +52,7 @@ pub trait Connection: Send + Sync {
     ///
     /// # Errors
     /// Fails like [`Connection::execute`], and also if the query is rejected.
-    fn read(&self, query: Query) -> Result<Answer, ConnectionError>;
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError>;
 
     /// Executes one line of `fen exec` input and returns the response line.
     ///

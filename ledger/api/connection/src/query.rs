@@ -29,7 +29,7 @@ macro_rules! queries {
         /// The response to a [`Query`]. Each variant has the same name as its query.
         #[allow(clippy::large_enum_variant, reason = "a response is destructured on arrival")]
         #[derive(Clone, PartialEq, Debug)]
-        pub enum Answer {
+        pub enum QueryResponse {
             $($(#[$doc])* $name($found),)*
         }
 
@@ -39,7 +39,7 @@ macro_rules! queries {
             /// # Errors
             /// See [`Connection::read`].
             pub fn $call(&self, $($part: $type),*) -> Result<$found, ConnectionError> {
-                let Answer::$name(found) = self.read(Query::$name { $($part),* })? else {
+                let QueryResponse::$name(found) = self.read(Query::$name { $($part),* })? else {
                     return Err(response_mismatch());
                 };
                 Ok(found)
@@ -56,18 +56,18 @@ queries! {
     /// Transfers of any age, in the order of the ids.
     Transfers transfers(ids: Vec<TransferId>) -> Vec<Option<Transfer>>;
     /// The results of a [`Report`]. [`run_report`](#method.run_report) returns them typed.
-    Report report(asked: Report) -> ReportResults;
+    Report report(request: Report) -> ReportResults;
     /// The amounts moved by the given events of a loan.
     Moved moved(loan: LoanId, events: Vec<u128>) -> LoanEventAmounts;
     /// An account's transfers that match a filter.
     AccountTransfers account_transfers(filter: AccountFilter) -> Vec<Transfer>;
     /// One page of an account statement, and the cursor of the next page. `after` is the cursor of the
     /// requested page.
-    Statement statement(asked: StatementQuery, after: Option<String>) -> Option<(Statement, Option<String>)>;
+    Statement statement(request: StatementQuery, after: Option<String>) -> Option<(Statement, Option<String>)>;
     /// The transfers posted by a loan's events.
     LoanPostings loan_postings(loan: LoanId, direction: Direction, limit: u32) -> Vec<Transfer>;
     /// The initiator and approver of each transfer, as recorded in history, or `None` if not recorded.
-    AskedBy asked_by(ids: Vec<TransferId>) -> Vec<Option<String>>;
+    RequestedBy requested_by(ids: Vec<TransferId>) -> Vec<Option<String>>;
     /// The initiator and approver of each account opening, or `None` if not recorded.
     OpenedBy opened_by(ids: Vec<AccountId>) -> Vec<Option<String>>;
     /// One page of the transfers that match a search, and the cursor of the next page.
@@ -75,7 +75,7 @@ queries! {
     /// One page of the accounts that match a search, and the cursor of the next page.
     FindAccounts find_accounts(search: AccountSearch, period: Period, after: Option<String>) -> (Vec<Account>, Option<String>);
     /// Sums and counts by ledger and code.
-    Turnover turnover(asked: TurnoverQuery) -> Turnovers;
+    Turnover turnover(request: TurnoverQuery) -> Turnovers;
     /// Account totals by ledger and code, either current or as of the end of a business date.
     TrialBalance trial_balance(as_of: Option<BusinessDate>) -> Vec<TrialBalanceLine>;
     /// The loan portfolio.
@@ -93,7 +93,7 @@ queries! {
     /// Standing instructions.
     Standing standing(which: Which) -> Instructions;
     /// One page of all records in a range. `after` is the cursor returned with the previous page.
-    Export export(asked: ExportRequest, after: Option<String>) -> ExportResponse;
+    Export export(request: ExportRequest, after: Option<String>) -> ExportResponse;
 }
 
 /// The amounts moved by selected events of a loan.

@@ -132,7 +132,7 @@ fn run_due_files(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_connection::{Answer, PendingReply, Query};
+    use fen_connection::{PendingReply, Query, QueryResponse};
     use fen_ledger::{Body, Ledger, Timestamp};
 
     /// A connection that executes each command, loses the response and retries.
@@ -145,7 +145,7 @@ mod tests {
             connection.submit(command)
         }
 
-        fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+        fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
             Connection::read(&self.0, query)
         }
 

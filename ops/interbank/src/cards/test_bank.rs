@@ -6,7 +6,7 @@ use crate::record_log::RecordLedger;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, LedgerCode, Reply, Timestamp, Transfer, TransferId,
 };
-use fen_connection::{Answer, Connection, ConnectionError, PendingReply, Query};
+use fen_connection::{Connection, ConnectionError, PendingReply, Query, QueryResponse};
 use fen_ledger::{Body, Ledger};
 use fen_terms::Currency;
 use serde_json::{Value, json};
@@ -73,7 +73,7 @@ impl Connection for FaultyConnection {
         self.submit(command)?.wait()
     }
 
-    fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         Connection::read(&*self.ledger, query)
     }
 

@@ -320,7 +320,7 @@ mod tests {
     use crate::credit::case::{ParseContext, parse_application};
     use fen_book::loan::command::LoanCommand;
     use fen_book::loan::product::Product;
-    use fen_connection::{Answer, ConnectionError, PendingReply, Query};
+    use fen_connection::{ConnectionError, PendingReply, Query, QueryResponse};
     use fen_credit::{FeatureReader, Model, Policy};
     use fen_ledger::{Account, Ledger};
     use fen_terms::{Amortisation, Day, Period, PeriodUnit};
@@ -356,7 +356,7 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
             self.1.fetch_add(1, Ordering::Relaxed);
             Connection::submit(&self.0, command)
         }
-        fn read(&self, query: Query) -> Result<Answer, ConnectionError> {
+        fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
             self.1.fetch_add(1, Ordering::Relaxed);
             self.0.read(query)
         }
