@@ -1,5 +1,16 @@
 //! A recursive descent parser from text to [`Json`]. It stops at the first syntax error and reports its
 //! column.
+//!
+//! Requests are not read with `serde`, for these reasons:
+//!
+//! - **Exact numbers.** `serde_json::Value` rounds integers above 64 bits and decimals to `f64`. So do flattened
+//!   and tagged types, which buffer their input. [`Json`] keeps the digits. The `arbitrary_precision` feature
+//!   would do that too, but it changes `serde_json` for every crate in the program.
+//! - **Error positions.** A `serde_json` error has a line, a column and a message. The readers of [`Json`] return
+//!   the path of the invalid field, which is part of the API.
+//! - **Duplicate fields.** `Value` keeps the last one. [`Json`] keeps all, so that the request can be rejected.
+//! - **Bounded memory.** Numbers and strings without escapes borrow from the input, and [`parse_request`] limits
+//!   the number of values while it parses.
 
 use super::{JSON_DEPTH_MAX, Json};
 use std::borrow::Cow;
