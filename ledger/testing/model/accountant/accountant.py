@@ -11,6 +11,7 @@ of the manual, calculated here in exact fractions. `--life` selects a scenario:
     by-day        loans with daily interest, rate changes and further draws (by_day.py)
     rescheduled   late borrowers with moved due dates, advance payments and subsidies (rescheduled.py)
     workout       waivers, negotiated settlements, sale prices, repricing and amortised fees (workout.py)
+    loan-rules    holidays, prorated periods, term limits, restructuring and write-off with suspense (loan_rules.py)
     late          backdated loan payments (late_payments.py)
     claims        receivables that the bank buys
     limits        customers' payment limits
@@ -37,6 +38,7 @@ from claims import Trade
 from deposits import Life
 from general import GeneralLedger
 from late_payments import LatePayments
+from loan_rules import check_loan_rules
 from portfolio import Portfolio
 from rescheduled import Rescheduled
 from spending import Spending, WrongLimit
@@ -65,6 +67,7 @@ LIVES: dict[str, Callable[[str, int], None]] = {
     "by-day": lambda fen, seed: ByDay(fen, seed).run(),
     "rescheduled": lambda fen, seed: Rescheduled(fen, seed).run(),
     "workout": lambda fen, seed: Workout(fen, seed).run(),
+    "loan-rules": check_loan_rules,
     "late": lambda fen, seed: LatePayments(fen, seed).run(),
     "claims": lambda fen, seed: Trade(fen, seed).run(),
     "limits": spend,
@@ -74,7 +77,7 @@ ROUND = ["deposits", "loans", "certificates", "value-days", "deposits", "loans",
 """The general ledger scenario takes as long as about ten of these, so it runs once in `ROUNDS_A_LEDGER` rounds."""
 ROUNDS_A_LEDGER = 4
 # The scenarios that follow only some rounds, by the number of the round.
-OCCASIONAL = {0: ["ledger"], 3: ["rescheduled"] * 4 + ["workout"] * 4}
+OCCASIONAL = {0: ["ledger"], 3: ["rescheduled"] * 4 + ["workout"] * 4 + ["loan-rules"]}
 
 
 def kept() -> Iterator[tuple[str, int]]:
