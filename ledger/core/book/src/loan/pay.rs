@@ -519,8 +519,11 @@ impl LoanLifecycle<'_> {
                 row.due.interest = row.paid.interest + row.waived.interest + unpaid;
             }
         }
+        let was_settled = self.is_settled_early;
         self.stop_interest_on_settled(on);
-        self.fix_settled_subsidy(on);
+        if !was_settled {
+            self.fix_settled_subsidy(on);
+        }
         self.subsidise();
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }

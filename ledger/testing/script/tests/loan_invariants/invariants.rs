@@ -198,6 +198,13 @@ fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
     if is_harmless && matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
         require!(after.outstanding == before.outstanding, "a settled loan owes {:?}", after.outstanding);
     }
+    if after.outstanding.total().is_zero() {
+        let owed = after.owed_today;
+        require!(
+            after.payoff.is_zero() && owed.total().is_zero(),
+            "a settled loan shows {owed:?} as owed today"
+        );
+    }
     Ok(())
 }
 

@@ -108,7 +108,7 @@ impl LoanLifecycle<'_> {
     pub(in crate::loan) fn fix_settled_subsidy(&mut self, on: Day) {
         let Some(index) = self.current_instalment_index(on) else { return };
         if let Some(row) = self.rows.get(index).filter(|row| self.has_earlier_rate(row)) {
-            self.fixed_subsidies.insert(row.key, self.subsidy_on(row.due.interest, index, on));
+            self.fixed_subsidies.insert(row.key, self.accrued_subsidy(row.due.interest, index, on));
         }
     }
 
@@ -125,6 +125,14 @@ impl LoanLifecycle<'_> {
 
     /// Returns the subsidy on a row's interest up to a day, given the subsidy already used by earlier rows.
     pub(in crate::loan) fn subsidy_on(&self, interest: Money, rows_before: usize, on: Day) -> Money {
+        // The days after an early settlement bear no interest, so their rates must not change the weighting.
+        match self.rows.get(rows_before).filter(|row| self.is_settled_early && self.has_earlier_rate(row)) {
+            Some(row) => row.subsidised.min(interest).or_zero(),
+            None => self.accrued_subsidy(interest, rows_before, on),
+        }
+    }
+
+    fn accrued_subsidy(&self, interest: Money, rows_before: usize, on: Day) -> Money {
         let Some(subsidy) = self.contract.subsidy else { return Money::ZERO };
         let fraction = match self.rows.get(rows_before).filter(|row| self.has_earlier_rate(row)) {
             Some(row) => {
