@@ -233,6 +233,7 @@ mod tests {
         assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids must never change");
         let kinds = all.map(|account| classify(account.id).unwrap());
         assert_eq!(kinds[..2], [(AccountKind::Position, Some(840)), (AccountKind::Equivalent, Some(840))]);
+        let names = kinds.map(|(kind, _)| kind.name());
         assert_eq!(names[2..5], ["revaluation gains and losses", "exchange margin", "retained earnings"]);
         assert_eq!(classify(control.id), None);
     }
