@@ -153,7 +153,8 @@ fn ledger_differences(
     if interest < lowest - rounding || interest > highest + rounding {
         differences.push(difference("interest receivable", interest, interest.max(lowest).min(highest)));
     }
-    if state.is_settled_early {
+    // Principal that was charged back can bear interest again.
+    if state.is_settled_early && state.rows.iter().all(|row| row.credited.is_zero()) {
         differences.push(difference(
             "interest owed after settlement",
             state.outstanding().interest,

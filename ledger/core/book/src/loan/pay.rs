@@ -310,7 +310,9 @@ impl LoanLifecycle<'_> {
     /// Returns the interest that was paid on future instalments but has not accrued if the loan is settled on
     /// a date, by row key. Loans under earlier behaviour versions do not refund it.
     pub(super) fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
-        let is_final = self.written_off_on.is_some() || self.concessions.is_negotiated;
+        // An early settlement has already refunded it.
+        let is_settled = self.is_settled_early && self.event_behaviour.keeps_settlement_final();
+        let is_final = is_settled || self.written_off_on.is_some() || self.concessions.is_negotiated;
         if !self.contract.behaviour.refunds_unearned_interest() || is_final {
             return Vec::new();
         }
