@@ -198,18 +198,6 @@ fn settled_loan_stays_settled(step: &Transition<'_>) -> Check {
     if is_harmless && matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
         require!(after.outstanding == before.outstanding, "a settled loan owes {:?}", after.outstanding);
     }
-    let amount = step.operation.and_then(|event| event.amount).unwrap_or(0);
-    if matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
-        let surplus = (after.overpaid - before.overpaid).get();
-        let is_payment = step.is_any_op_today(&["repay", "prepay"]);
-        require!(
-            !is_payment || surplus == amount,
-            "a payment of {amount} to a settled loan overpaid {surplus}"
-        );
-        let reopened = after.payoff.get() + after.overpaid.get() - surplus;
-        let is_chargeback = step.is_any_op_today(&["chargeback"]);
-        require!(!is_chargeback || reopened >= amount, "a chargeback of {amount} adds only {reopened}");
-    }
     if after.outstanding.total().is_zero() {
         let owed = after.owed_today;
         require!(

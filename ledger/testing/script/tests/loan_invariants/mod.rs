@@ -17,6 +17,7 @@ mod export;
 mod fees;
 mod grace;
 mod metamorphic;
+mod payments;
 mod pricing;
 mod scenario;
 pub(crate) mod steps;
@@ -139,7 +140,7 @@ impl CheckedLoan {
         if std::env::var_os("FEN_LOAN_TRACE").is_some() {
             eprintln!("{}\n{after}", self.scenario.script.lines().last().unwrap_or_default());
         }
-        let checks = INVARIANTS.iter().chain(&PRICING_INVARIANTS);
+        let checks = INVARIANTS.iter().chain(&payments::PAYMENT_INVARIANTS).chain(&PRICING_INVARIANTS);
         let checks = checks.chain(&grace::GRACE_INVARIANTS).chain(&fees::FEE_INVARIANTS);
         let results: Vec<_> = checks.map(|(name, check)| (*name, check(&transition))).collect();
         for (invariant, result) in results {

@@ -1,0 +1,54 @@
+//! L1 for money that moves: the settlement amount changes by the amount that was paid, drawn or charged back.
+
+use super::invariants::{Check, Invariant, ROUNDING_TOLERANCE, Transition};
+use fen_book::loan::row::RowKind;
+use fen_book::loan::view::{LoanState, LoanView};
+
+pub(crate) const PAYMENT_INVARIANTS: [Invariant; 2] =
+    [("L1", debt_follows_money), ("L1", settled_loan_keeps_its_interest)];
+
+fn amount(step: &Transition<'_>) -> i128 {
+    step.operation.and_then(|event| event.amount).unwrap_or(0)
+}
+
+fn debt_follows_money(step: &Transition<'_>) -> Check {
+    let (before, after) = (&step.before.view, &step.after.view);
+    let expected = if step.is_any_op_today(&["repay", "prepay"]) {
+        -amount(step)
+    } else if step.is_any_op_today(&["disburse", "chargeback", "refund"]) {
+        amount(step)
+    } else {
+        return Ok(());
+    };
+    if amount(step) == 0 || before.given_up.is_some() {
+        return Ok(());
+    }
+    // Fees have their own invariants. The settlement amount is net of an overpayment, but never negative.
+    let debt = |view: &LoanView| {
+        let net =
+            if view.payoff.is_positive() { view.payoff } else { view.owed_today.total() - view.overpaid };
+        // A disbursement fee is withheld from the draw, so no payment pays it.
+        let rows = view.rows.iter().filter(|row| row.kind != RowKind::DrawFee);
+        net - view.owed_today.fees - rows.map(|row| row.paid.fees).sum()
+    };
+    let change = (debt(after) - debt(before)).get();
+    let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest();
+    require!((change - expected).abs() <= tolerance, "the debt changed by {change}, not by {expected}");
+    Ok(())
+}
+
+/// The tolerance of [`debt_follows_money`] would hide a refund of the settlement day's interest.
+fn settled_loan_keeps_its_interest(step: &Transition<'_>) -> Check {
+    let (before, after, amount) = (&step.before.view, &step.after.view, amount(step));
+    if !matches!(before.state, LoanState::Closed | LoanState::Overpaid) {
+        return Ok(());
+    }
+    let surplus = (after.overpaid - before.overpaid).get();
+    if step.is_any_op_today(&["repay", "prepay"]) {
+        require!(surplus == amount, "a payment of {amount} to a settled loan overpaid {surplus}");
+    } else if step.is_any_op_today(&["chargeback"]) {
+        let reopened = after.payoff.get() + before.overpaid.get();
+        require!(reopened >= amount, "a chargeback of {amount} adds only {reopened}");
+    }
+    Ok(())
+}
