@@ -3,7 +3,8 @@
 //! Solving the instalments again at the original rate would round them differently from the original plan. The
 //! plan is therefore saved before a change of rate, and restored if the next events only return to that rate.
 
-use super::lifecycle::LoanLifecycle;
+mod lifecycle;
+
 use super::money::Money;
 use super::row::Level;
 use fen_terms::{Day, Rate};
@@ -22,35 +23,4 @@ struct PlannedRow {
     level: Level,
     interest: Money,
     from: Day,
-}
-
-impl LoanLifecycle<'_> {
-    /// Saves the plan, unless the previous event changed the rate on the same day.
-    pub(super) fn save_plan_before_rate_change(&mut self, on: Day) {
-        let is_saved = self.plan_before_rate_change.as_ref().is_some_and(|plan| plan.on == on);
-        if is_saved || !self.event_behaviour.ignores_unchanged_terms() {
-            return;
-        }
-        let rows = self.rows.iter().filter(|row| row.due_on > on).map(|row| PlannedRow {
-            key: row.key,
-            level: row.level,
-            interest: row.interest_planned,
-            from: row.planned_from,
-        });
-        self.plan_before_rate_change =
-            Some(PlanBeforeRateChange { on, rate: self.terms.rate, rows: rows.collect() });
-    }
-
-    /// Restores the saved plan if the loan has returned to its rate, and returns whether it did.
-    pub(super) fn restore_plan_if_rate_is_reversed(&mut self) -> bool {
-        let rate = self.terms.rate;
-        let Some(plan) = self.plan_before_rate_change.take_if(|plan| plan.rate == rate) else { return false };
-        for planned in plan.rows {
-            if let Some(row) = self.rows.iter_mut().find(|row| row.key == planned.key) {
-                (row.level, row.interest_planned, row.planned_from) =
-                    (planned.level, planned.interest, planned.from);
-            }
-        }
-        true
-    }
 }

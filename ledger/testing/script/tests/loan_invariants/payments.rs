@@ -1,8 +1,10 @@
 //! L1 for money that moves: the settlement amount changes by the amount that was paid, drawn or charged back.
 
+use super::advance::settlement_saving;
 use super::invariants::{Check, Invariant, ROUNDING_TOLERANCE, Transition};
 use fen_book::loan::row::RowKind;
 use fen_book::loan::view::{LoanState, LoanView};
+use fen_terms::Amortisation;
 
 pub(crate) const PAYMENT_INVARIANTS: [Invariant; 2] =
     [("L1", debt_follows_money), ("L1", settled_loan_keeps_its_interest)];
@@ -33,7 +35,13 @@ fn debt_follows_money(step: &Transition<'_>) -> Check {
     };
     let change = (debt(after) - debt(before)).get();
     let tolerance = ROUNDING_TOLERANCE + step.settlement_day_interest();
-    require!((change - expected).abs() <= tolerance, "the debt changed by {change}, not by {expected}");
+    // A documented limitation: from a further draw on, a bullet loan's settlement follows the actual principal. That
+    // saves at most the interest on the principal that was paid in advance.
+    let is_bullet = step.product.terms.amortisation == Some(Amortisation::Bullet);
+    let is_bullet_draw = is_bullet && step.is_any_op_today(&["disburse"]);
+    let saving_max = if is_bullet_draw { settlement_saving(step.before).get() } else { 0 };
+    let is_equal = (expected - saving_max - tolerance..=expected + tolerance).contains(&change);
+    require!(is_equal, "the debt changed by {change}, not by {expected}");
     Ok(())
 }
 
