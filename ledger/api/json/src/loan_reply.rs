@@ -126,6 +126,8 @@ responses! {
         sale_price: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
         /// The price less the carrying amount before provisions. A loss is negative.
         sale_gain: Option<MinorUnits> [skip_serializing_if = "Option::is_none"] = None,
+        /// Whether day-end collects amounts due from the borrower's account.
+        auto_debit: Option<bool> [skip_serializing_if = "Option::is_none"] = None,
     }
 
     /// A summary of a loan in a borrower's loan list. `lookup_loans` returns the details.
@@ -178,6 +180,7 @@ impl LoanResponse {
             unearned_fee: pricing.unearned_fee.to_response(),
             sale_price: pricing.sale_price.to_response(),
             sale_gain: pricing.sale_gain.to_response(),
+            auto_debit: loans.has_auto_debit(id, accounts),
             ..Self::from(&view)
         })
     }

@@ -4,7 +4,7 @@ use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::source::{DocumentSource, account_name};
 use fen_book::AccountId;
-use fen_connection::ConnectionError;
+use fen_connection::{ConnectionError, StoredProduct};
 use fen_messages::fill;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::message;
@@ -57,16 +57,15 @@ impl DocumentSource<'_> {
         Ok(LoanWithAccount { loan, account, ledger, name })
     }
 
-    /// Returns whether day-end is known to collect the loan's arrears. A loan keeps the terms of its own product
-    /// version, and only the current version can be looked up.
-    pub(crate) fn is_collected(&self, loan: &LoanResponse) -> Result<bool, DocumentError> {
-        let product = match self.connection.products(parse_id(&loan.product_id).into_iter().collect()) {
-            Err(ConnectionError::Rejected(_)) => None,
-            products => products?.pop().flatten(),
-        };
-        Ok(product.is_some_and(|product| {
-            product.fields["product_version"] == loan.product_version && product.fields["auto_debit"] == true
-        }))
+    /// Looks up the current version of a loan's product. Returns `None` if the caller may not read it.
+    pub(crate) fn current_product(
+        &self,
+        loan: &LoanResponse,
+    ) -> Result<Option<StoredProduct>, DocumentError> {
+        match self.connection.products(parse_id(&loan.product_id).into_iter().collect()) {
+            Err(ConnectionError::Rejected(_)) => Ok(None),
+            products => Ok(products?.pop().flatten()),
+        }
     }
 
     /// Formats a loan's rate, such as `12 % a year`.

@@ -14,13 +14,15 @@ use fen_terms::{Currency, Day, Money};
 use fen_workflows::agreement;
 use fen_workflows::formatting::format_money;
 use fen_workflows::language::format_day;
+use fen_workflows::loan::LoanResponse;
 
 impl DocumentSource<'_> {
     /// Builds the notice of a loan's rate from a given date (today by default), with the resulting
     /// instalments.
     ///
     /// # Errors
-    /// Returns an error if the loan does not exist, had another rate on that date, or a ledger query fails.
+    /// Returns an error if the loan does not exist, had another rate on that date, is still to be repriced by that
+    /// date, or a ledger query fails.
     pub fn loan_rate(&self, number: u128, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
         let texts = DocumentLabels::of(self.language);
         let entry = self.loan(number)?;
@@ -33,6 +35,10 @@ impl DocumentSource<'_> {
             entry.loan.rate_since.as_deref().and_then(Day::parse).filter(|since| from < *since)
         {
             let message = message!("error-loan-rate-applies-from", loan = entry.name, date);
+            return Err(DocumentError::NothingToReport(message));
+        }
+        if let Some(on) = self.pending_repricing(&entry.loan)?.filter(|on| *on <= from) {
+            let message = message!("cli-loan-repriced", product = entry.loan.product_id, from = on);
             return Err(DocumentError::NothingToReport(message));
         }
         let mut document = self.document_for(entry.account, texts.new_rate);
@@ -52,6 +58,30 @@ impl DocumentSource<'_> {
         let upcoming = entry.loan.instalments.iter().filter(|row| row.due_on >= first);
         document.table = Some(instalment_table(texts, &entry, upcoming));
         Ok(document)
+    }
+
+    /// Returns the date of the product's latest repricing, if it is today or later and may change the loan's rate.
+    /// The loan shows the new rate and instalments only after the day-end of that date.
+    fn pending_repricing(&self, loan: &LoanResponse) -> Result<Option<Day>, DocumentError> {
+        if loan.state != "active" {
+            return Ok(None);
+        }
+        let product = self.current_product(loan)?;
+        let Some(product) =
+            product.filter(|product| product.fields["product_version"] != loan.product_version)
+        else {
+            return Ok(None);
+        };
+        let (rule, rate) = match (&loan.reference_rate, loan.rate_per.as_deref()) {
+            (Some(_), _) => ("floating", "reference"),
+            (None, Some("day")) => ("repricing", "daily_rate"),
+            (None, _) => ("repricing", "annual_rate"),
+        };
+        let change = product.fields.get(rule).filter(|change| change.get(rate).is_some());
+        let from = change.and_then(|change| Day::parse(change["from"].as_str()?));
+        // A rate that staff set on that date prevails.
+        let rate_since = loan.rate_since.as_deref().and_then(Day::parse);
+        Ok(from.filter(|from| Day::parse(&loan.as_of) <= Some(*from) && rate_since < Some(*from)))
     }
 
     /// Builds the notice of an account's interest rates from a given date, followed by the changes that are

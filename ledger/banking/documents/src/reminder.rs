@@ -4,7 +4,8 @@ use crate::error::DocumentError;
 use crate::loan::{LoanWithAccount, instalment_table};
 use crate::model::CustomerDocument;
 use crate::source::{DocumentSource, account_name};
-use fen_book::AccountId;
+use fen_book::{Account, AccountFlags, AccountId};
+use fen_connection::{ConnectionError, report_query};
 use fen_json::microfinance::TakingsLoanResponse;
 use fen_messages::labels::DocumentLabels;
 use fen_messages::{fill, message};
@@ -49,7 +50,7 @@ impl DocumentSource<'_> {
             overdue: loan.overdue.total().0,
             days_past_due: loan.days_past_due,
             as_of: Day::parse(&loan.as_of),
-            is_collected: self.is_collected(loan)?,
+            is_collected: loan.auto_debit == Some(true) && self.open_account(entry.account)?.is_some(),
         })?;
         let overdue =
             loan.instalments.iter().filter(|row| row.due_on < loan.as_of && row.outstanding.total().0 > 0);
@@ -62,21 +63,42 @@ impl DocumentSource<'_> {
         if loan.state == "written_off" {
             return Err(DocumentError::NothingToReport(message!("error-loan-is-written-off", loan = name)));
         }
+        let account = AccountId::new(loan.account_id.0);
         let today = self.connection.day_end_status()?.business_date;
         let mut document = self.reminder_letter(&OverdueLoan {
             name,
-            account: AccountId::new(loan.account_id.0),
+            account,
             ledger: loan.ledger,
             overdue: loan.overdue.0,
             days_past_due: loan.days_past_due,
             as_of: today.and_then(|date| Day::from_number(date.get())),
-            is_collected: true,
+            is_collected: self.collects_takings_arrears(account)?,
         })?;
         document.add_fact(
             DocumentLabels::of(self.language).open,
             format_money(loan.ledger, loan.owed.0.unsigned_abs()),
         );
         Ok(document)
+    }
+
+    /// Returns whether day-end is known to collect all arrears of a takings loan once they are paid in. It uses no
+    /// overdraft and no reserved or held funds, so the balance must already cover those.
+    fn collects_takings_arrears(&self, id: AccountId) -> Result<bool, DocumentError> {
+        let Some(account) = self.open_account(id)? else { return Ok(false) };
+        let agreements = match self.connection.run_report(report_query::Rules(vec![id])) {
+            Err(ConnectionError::Rejected(_)) => return Ok(false),
+            agreements => agreements?.pop().flatten(),
+        };
+        let holds = agreements.iter().flat_map(|agreements| &agreements.holds);
+        let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
+        let committed =
+            holds.map(|hold| hold.minor().unwrap_or(u128::MAX)).fold(debits, u128::saturating_add);
+        Ok(committed <= account.credits_posted.get())
+    }
+
+    /// Looks up an account. Returns `None` if it is closed.
+    fn open_account(&self, id: AccountId) -> Result<Option<Account>, DocumentError> {
+        Ok(self.connection.account(id)?.filter(|account| !account.flags.contains(AccountFlags::CLOSED)))
     }
 
     fn reminder_letter(&self, loan: &OverdueLoan) -> Result<CustomerDocument, DocumentError> {

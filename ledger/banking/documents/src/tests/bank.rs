@@ -1,8 +1,12 @@
 //! Runs generated loan events on an embedded ledger, and records the money that they move from its journal.
 
 use super::scenario::{LoanHarness, Operation, Setup};
-use super::steps::{Kind, Step};
+use super::steps::{Kind, Rng, Step, random_rate};
 use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::control::{Role, control_account};
+use fen_book::loan::pricing::Repricing;
+use fen_book::loan::product::Product;
+use fen_book::loan::row::Row;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
@@ -10,12 +14,13 @@ use fen_book::{
 };
 use fen_connection::Connection;
 use fen_ledger::Ledger;
-use fen_terms::Day;
+use fen_terms::{Day, Percent, Rate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) const LOAN: u128 = 5;
 pub(super) const BORROWER: AccountId = AccountId::new(1);
+const CASH: AccountId = AccountId::new(2);
 
 /// A balance that covers any generated event.
 pub(super) const AMPLE_BALANCE: i128 = 100_000_000_000;
@@ -27,8 +32,18 @@ pub(super) struct Movement {
     /// The amount credited, or negative if it was debited.
     pub(super) amount: i128,
     pub(super) postings: usize,
+    /// Whether it is a cash payment, as opposed to a posting of the loan.
+    pub(super) is_cash: bool,
     /// The business date, unless day-end or the ledger's first loan event moved the money.
     pub(super) on: Option<Day>,
+}
+
+/// A rate that the loan was given.
+struct AgreedRate {
+    /// The event, or `None` for a repricing or the initial rate.
+    event: Option<u128>,
+    from: Day,
+    percent: Percent,
 }
 
 pub(super) struct TestBank {
@@ -39,6 +54,10 @@ pub(super) struct TestBank {
     kept: i128,
     journal_end: Timestamp,
     pub(super) movements: Vec<Movement>,
+    /// The business dates on which the test acted, each with the number of movements booked before it.
+    pub(super) days: Vec<(Day, usize)>,
+    /// The rates that were not reversed, in the order in which they take effect.
+    rates: Vec<AgreedRate>,
     /// The amounts of the disbursements that were not reversed, by event id.
     pub(super) draws: BTreeMap<u128, i128>,
     pub(super) reversed: BTreeSet<u128>,
@@ -54,6 +73,8 @@ impl TestBank {
             kept,
             journal_end: Timestamp::ZERO,
             movements: Vec::new(),
+            days: vec![(setup.starts_on, 0)],
+            rates: Vec::new(),
             draws: BTreeMap::new(),
             reversed: BTreeSet::new(),
             log: vec![format!("{setup:?}")],
@@ -66,6 +87,7 @@ impl TestBank {
         bank.connection().execute_loan_command(&product).unwrap();
         let (amount, options) = (Some(setup.amount), setup.terms.clone());
         assert!(bank.submit(&Operation { op: "disburse", amount, on: setup.starts_on, options }, None));
+        bank.record_rate(None, Day::MIN, bank.view().rate.percent);
         bank.set_balance(kept);
         bank
     }
@@ -79,18 +101,90 @@ impl TestBank {
     }
 
     pub(super) fn balance(&self) -> i128 {
-        let account = self.connection().account(BORROWER).unwrap().unwrap();
+        self.credit_balance(BORROWER)
+    }
+
+    /// Returns the debit balance of one of the product's control accounts.
+    pub(super) fn control_balance(&self, role: Role) -> i128 {
+        -self.credit_balance(control_account(self.product().id, role))
+    }
+
+    fn credit_balance(&self, id: AccountId) -> i128 {
+        let account = self.connection().account(id).unwrap().unwrap();
         account.credits_posted.get().cast_signed() - account.debits_posted.get().cast_signed()
     }
 
-    pub(super) fn step(&mut self, step: &Step) {
+    pub(super) fn today(&self) -> Day {
+        self.scenario.today
+    }
+
+    pub(super) fn product(&self) -> &Product {
+        &self.scenario.product
+    }
+
+    /// Returns the rate on a day, according to the accepted commands and the repricings so far.
+    pub(super) fn rate_on(&self, day: Day) -> Percent {
+        self.rates.iter().rfind(|rate| rate.from <= day).unwrap().percent
+    }
+
+    /// Returns the date of the last change of the rate.
+    pub(super) fn rate_changed_on(&self) -> Option<Day> {
+        self.rates.windows(2).rfind(|pair| pair[0].percent != pair[1].percent).map(|pair| pair[1].from)
+    }
+
+    /// Returns the date of an announced repricing, unless day-end has closed it.
+    pub(super) fn pending_repricing(&self) -> Option<Day> {
+        self.scenario.announced.last().map(|change| change.from).filter(|from| *from >= self.today())
+    }
+
+    fn record_rate(&mut self, event: Option<u128>, from: Day, percent: Percent) {
+        let index = self.rates.partition_point(|rate| rate.from <= from);
+        self.rates.insert(index, AgreedRate { event, from, percent });
+    }
+
+    /// Returns the number of days that a step closes, or `None` if it is not a day-end.
+    pub(super) fn days_closed_by(&self, step: &Step) -> Option<i64> {
         if let Kind::Wait(days) = step.kind {
+            return Some(days);
+        }
+        (step.kind == Kind::WaitUntilDue).then(|| {
+            let days = |row: &Row| self.today().days_until(row.due_on);
+            self.view().rows.iter().map(days).find(|days| *days > 0).unwrap_or(1).min(100).into()
+        })
+    }
+
+    pub(super) fn charges_fee(&self, step: &Step) -> bool {
+        let operation = step.operation(&self.scenario, &self.view());
+        operation.is_some_and(|operation| operation.op == "charge" && operation.option("kind") == Some("fee"))
+    }
+
+    /// Runs a step. Returns `false` if it does not apply to the loan's state, so that no command was sent.
+    pub(super) fn step(&mut self, step: &Step) -> bool {
+        let commands = self.log.len();
+        if let Some(days) = self.days_closed_by(step) {
             self.wait(days);
+        } else if step.kind == Kind::Reprice {
+            self.reprice(&mut Rng(step.seed));
         } else if let Some(operation) = step.operation(&self.scenario, &self.view()) {
             self.set_balance(AMPLE_BALANCE);
             self.submit(&operation, Some(self.scenario.today));
             self.set_balance(self.kept);
         }
+        self.log.len() > commands
+    }
+
+    /// Announces a rate from one of the next days, unless an earlier one is still to come.
+    fn reprice(&mut self, rng: &mut Rng) {
+        if self.pending_repricing().is_some() {
+            return;
+        }
+        let view = self.view();
+        let rate = Rate { percent: Percent::parse(random_rate(rng, &view)).unwrap(), ..view.rate };
+        let from = self.today().plus_days(rng.between(0, 20)).unwrap();
+        self.scenario.announce(Repricing { rate, from });
+        let product = self.scenario.book.loans().product(self.product().id).unwrap().clone();
+        let status = self.connection().put_product(product).unwrap().status;
+        self.log.push(format!("reprice {} from {from}: {status:?}", rate.percent));
     }
 
     /// Prepays an amount today. Returns whether the ledger accepted it.
@@ -115,6 +209,30 @@ impl TestBank {
         }
         self.scenario.today = through.plus_days(1).unwrap();
         self.read_journal(None);
+        self.days.push((self.today(), self.movements.len()));
+        if let Some(change) = self.scenario.announced.iter().rfind(|change| change.from <= through) {
+            let (from, percent) = (change.from, self.view().rate.percent);
+            if percent != self.rate_on(through) {
+                self.record_rate(None, from, percent);
+            }
+        }
+    }
+
+    /// Closes a number of business days, and repays each amount on its due date, including today's and the last day's.
+    pub(super) fn wait_and_pay(&mut self, days: i64) {
+        let end = self.today().plus_days(days).unwrap();
+        loop {
+            let (view, on) = (self.view(), self.today());
+            if let Some(repayment) = Step::of(Kind::RepayDue, 0).operation(&self.scenario, &view) {
+                assert!(self.submit(&repayment, Some(on)), "{:#?}", self.log);
+            }
+            if on == end {
+                return;
+            }
+            let next =
+                view.rows.iter().map(|row| row.due_on).filter(|due_on| *due_on > on).fold(end, Ord::min);
+            self.wait(on.days_until(next).into());
+        }
     }
 
     /// Pays cash in or out until the borrower has this balance.
@@ -162,7 +280,10 @@ impl TestBank {
         } else if is_created && operation.op == "reverse" {
             let event: u128 = operation.option("event_id").unwrap().parse().unwrap();
             self.draws.remove(&event);
+            self.rates.retain(|rate| rate.event != Some(event));
             self.reversed.insert(event);
+        } else if is_created && let Some(rate) = operation.option("rate") {
+            self.record_rate(Some(id), operation.on, Percent::parse(rate).unwrap());
         }
         is_created
     }
@@ -186,6 +307,7 @@ impl TestBank {
                     id: chain[0].id,
                     amount: amounts.iter().sum(),
                     postings: amounts.len(),
+                    is_cash: [chain[0].debit_account_id, chain[0].credit_account_id].contains(&CASH),
                     on,
                 });
             }

@@ -1,9 +1,16 @@
 //! Compares documents with the ledger: statements and receipts with the journal, and letters with the loan.
 
 use super::bank::{AMPLE_BALANCE, BORROWER, LOAN, Movement, TestBank};
+use super::cost::check_annual_cost;
+use super::rates::parse_rate;
+use super::steps::Rng;
+use super::words::{parse_chinese, parse_english};
 use crate::{CustomerDocument, DocumentError, DocumentSettings, DocumentSource, Language};
+use fen_book::loan::control::Role;
+use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::row::Row;
 use fen_book::loan::view::{LoanState, LoanView};
+use fen_terms::{Day, Percent};
 use fen_workflows::language::format_day;
 use std::collections::BTreeMap;
 
@@ -15,15 +22,18 @@ pub(super) struct DocumentChecker {
 }
 
 /// Parses the amount at the start of a text, in minor units. An empty cell is zero.
-fn minor(text: &str) -> i128 {
+pub(super) fn minor(text: &str) -> i128 {
     let digits = text.split(' ').next().unwrap().replace([',', '.'], "");
     if digits.is_empty() { 0 } else { digits.parse().unwrap() }
 }
 
-/// Returns the value of the fact whose label starts with `label`.
-fn fact<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
-    let found = document.facts.iter().find(|(name, _)| name.starts_with(label));
-    &found.unwrap_or_else(|| panic!("no {label} in {document:?}")).1
+/// Returns the value of the fact whose label starts with `label`, if there is one.
+pub(super) fn find_fact<'a>(document: &'a CustomerDocument, label: &str) -> Option<&'a str> {
+    document.facts.iter().find(|(name, _)| name.starts_with(label)).map(|(_, value)| value.as_str())
+}
+
+pub(super) fn fact<'a>(document: &'a CustomerDocument, label: &str) -> &'a str {
+    find_fact(document, label).unwrap_or_else(|| panic!("no {label} in {document:?}"))
 }
 
 /// Returns the amounts in a column. A column that is left out has only zeros.
@@ -34,7 +44,7 @@ fn column(document: &CustomerDocument, header: &str) -> Vec<i128> {
 }
 
 /// Checks that a document's table has exactly these instalments, and their totals.
-fn check_instalments(document: &CustomerDocument, rows: &[&Row], log: &[String]) {
+pub(super) fn check_instalments(document: &CustomerDocument, rows: &[&Row], log: &[String]) {
     let amounts = |row: &Row| {
         [
             row.due.principal,
@@ -59,19 +69,41 @@ fn check_instalments(document: &CustomerDocument, rows: &[&Row], log: &[String])
     }
 }
 
+/// Checks the schedule's principal and penalties, less the parts that are settled, against the control accounts.
+fn check_control_accounts(schedule: &CustomerDocument, bank: &TestBank, view: &LoanView) {
+    let settled: Parts = view.rows.iter().map(|row| row.paid + row.waived + row.written_off).sum();
+    let open = |header, settled: Money| column(schedule, header).pop().unwrap() - settled.get();
+    let (principal, penalties) = (open("Principal", settled.principal), open("Penalties", settled.penalties));
+    let funded =
+        |share: Percent| principal * i128::from(share.numerator()) / (i128::from(share.denominator()) * 100);
+    let own = principal - bank.product().funders.iter().map(|funder| funded(funder.share)).sum::<i128>();
+    // A loan that was sold or charged off is still owed, but is no longer an asset.
+    let is_asset = view.owner.is_none() && view.given_up.is_none();
+    let booked = [Role::Principal, Role::PenaltyReceivable].map(|role| bank.control_balance(role));
+    assert_eq!(booked, if is_asset { [own, penalties] } else { [0, 0] }, "control accounts: {:#?}", bank.log);
+}
+
+/// A business date, and the number of movements that were booked before it.
+type DayStart = (Day, usize);
+
 impl DocumentChecker {
-    fn source<'a>(&'a self, bank: &'a TestBank) -> DocumentSource<'a> {
+    pub(super) fn source<'a>(&'a self, bank: &'a TestBank) -> DocumentSource<'a> {
         let (connection, settings) = (bank.connection(), &self.settings);
         DocumentSource { connection, customers: None, files: None, settings, language: Language::English }
     }
 
-    fn count(&mut self, kind: &'static str) {
+    pub(super) fn count(&mut self, kind: &'static str) {
         *self.checked.entry(kind).or_default() += 1;
     }
 
     /// Checks the statement, the letters, and the receipts that the last step may have created or changed.
-    pub(super) fn check_amounts(&mut self, bank: &TestBank) {
-        self.check_statement(bank);
+    pub(super) fn check_amounts(&mut self, bank: &TestBank, rng: &mut Rng) {
+        self.check_statement(bank, (None, None));
+        let mut days = [(); 2].map(|()| rng.choose(&bank.days));
+        days.sort_unstable();
+        let [first, end] = days.map(Some);
+        let periods = [(first, None), (None, end), (first, end.filter(|_| first != end))];
+        self.check_statement(bank, rng.choose(&periods));
         let recent = bank.movements.len().saturating_sub(3);
         for (index, movement) in bank.movements.iter().enumerate() {
             if index >= recent || bank.reversed.contains(&movement.id.get()) {
@@ -79,39 +111,54 @@ impl DocumentChecker {
             }
         }
         let (view, source) = (bank.view(), self.source(bank));
-        let letters = [source.schedule(LOAN), source.loan_rate(LOAN, None), source.reminder(LOAN)];
+        let letters = [source.schedule(LOAN), source.reminder(LOAN)];
         let is_open = view.state != LoanState::WrittenOff;
-        let expected = [true, is_open, is_open && view.overdue.total().is_positive()];
+        let expected = [true, is_open && view.overdue.total().is_positive()];
         for (letter, is_expected) in letters.iter().zip(expected) {
             let is_withheld = matches!(letter, Err(DocumentError::NothingToReport(_)));
             assert!(if is_expected { letter.is_ok() } else { is_withheld }, "{letter:?}: {:#?}", bank.log);
         }
-        if let [Ok(schedule), Ok(rate), _] = &letters {
-            self.check_schedule_and_rate(bank, &view, [schedule, rate]);
+        if is_open && let Ok(schedule) = &letters[0] {
+            self.check_schedule(bank, &view, schedule);
         }
-        if let Ok(reminder) = &letters[2] {
+        if let Ok(reminder) = &letters[1] {
             self.check_reminder(bank, &view, reminder);
         }
+        self.check_rate_letters(bank, &view, rng);
     }
 
-    fn check_statement(&mut self, bank: &TestBank) {
-        let (statement, log) = (self.source(bank).statement(BORROWER, (None, None)).unwrap(), &bank.log);
-        let (mut paid_in, mut paid_out, mut balances) = (vec![0], vec![0], vec![0_i128]);
-        for movement in &bank.movements {
+    /// Checks the statement from the start of one day to the start of another. A missing bound is open.
+    fn check_statement(&mut self, bank: &TestBank, (first, end): (Option<DayStart>, Option<DayStart>)) {
+        let days = (first.map(|(day, _)| day), end.and_then(|(day, _)| day.plus_days(-1)));
+        let (statement, log) = (self.source(bank).statement(BORROWER, days).unwrap(), &bank.log);
+        let until_end = &bank.movements[..end.map_or(bank.movements.len(), |(_, count)| count)];
+        let (earlier, movements) = until_end.split_at(first.map_or(0, |(_, count)| count));
+        let total = |movements: &[Movement]| movements.iter().map(|movement| movement.amount).sum::<i128>();
+        let (opening, closing) =
+            (total(earlier), if end.is_some() { total(until_end) } else { bank.balance() });
+        let (mut paid_in, mut paid_out, mut balances) = (vec![0], vec![0], vec![opening]);
+        for movement in movements {
             paid_in.push(movement.amount.max(0));
             paid_out.push((-movement.amount).max(0));
             balances.push(balances[balances.len() - 1] + movement.amount);
         }
         paid_in.push(0);
         paid_out.push(0);
-        balances.push(bank.balance());
-        for (label, amounts) in [("Paid in", paid_in), ("Paid out", paid_out)] {
-            assert_eq!(column(&statement, label), amounts, "{label}: {log:#?}");
-            assert_eq!(minor(fact(&statement, label)), amounts.iter().sum::<i128>(), "{label}: {log:#?}");
+        balances.push(closing);
+        let summary =
+            ["Opening", "Paid in", "Paid out", "Closing"].map(|label| minor(fact(&statement, label)));
+        assert_eq!(
+            summary,
+            [opening, paid_in.iter().sum(), paid_out.iter().sum(), closing],
+            "{days:?}: {log:#?}"
+        );
+        assert_eq!(statement.table.is_none(), movements.is_empty(), "{days:?}: {log:#?}");
+        if !movements.is_empty() {
+            for (header, amounts) in [("Paid in", paid_in), ("Paid out", paid_out), ("Balance", balances)] {
+                assert_eq!(column(&statement, header), amounts, "{header}, {days:?}: {log:#?}");
+            }
         }
-        assert_eq!(column(&statement, "Balance"), balances, "{log:#?}");
-        assert_eq!(["Opening", "Closing"].map(|label| minor(fact(&statement, label))), [0, bank.balance()]);
-        self.count("statement");
+        self.count(if opening == 0 { "statement" } else { "statement with an opening balance" });
     }
 
     fn check_receipt(&mut self, bank: &TestBank, movement: &Movement) {
@@ -119,6 +166,7 @@ impl DocumentChecker {
         let receipt =
             self.source(bank).receipt(movement.id).unwrap_or_else(|error| panic!("{error}: {log:#?}"));
         assert_eq!(minor(fact(&receipt, "Amount")), movement.amount.abs(), "receipt {id}: {log:#?}");
+        assert_eq!(parse_english(fact(&receipt, "In words")), movement.amount.abs(), "{receipt:?}");
         let is_reversed = bank.reversed.contains(&id);
         assert_eq!(receipt.title.contains("reversed"), is_reversed, "receipt {id}: {log:#?}");
         if let Some(on) = movement.on {
@@ -130,29 +178,16 @@ impl DocumentChecker {
         }
     }
 
-    fn check_schedule_and_rate(
-        &mut self,
-        bank: &TestBank,
-        view: &LoanView,
-        [schedule, rate]: [&CustomerDocument; 2],
-    ) {
-        let log = &bank.log;
-        assert_eq!(minor(fact(schedule, "Amount lent")), bank.draws.values().sum::<i128>(), "{log:#?}");
+    fn check_schedule(&mut self, bank: &TestBank, view: &LoanView, schedule: &CustomerDocument) {
+        let (log, lent) = (&bank.log, bank.draws.values().sum::<i128>());
+        assert_eq!(minor(fact(schedule, "Amount lent")), lent, "{log:#?}");
         assert_eq!(minor(fact(schedule, "To settle")), view.payoff.get(), "{log:#?}");
-        for document in [schedule, rate] {
-            assert!(
-                fact(document, "Interest rate").starts_with(&format!("{} %", view.rate.percent)),
-                "{log:#?}"
-            );
-        }
+        assert_eq!(parse_rate(fact(schedule, "Interest rate")), view.rate, "{log:#?}");
         check_instalments(schedule, &view.rows.iter().collect::<Vec<_>>(), log);
-        check_instalments(
-            rate,
-            &view.rows.iter().filter(|row| row.due_on >= view.as_of).collect::<Vec<_>>(),
-            log,
-        );
+        check_control_accounts(schedule, bank, view);
+        let flows: Vec<_> = view.payments_agreed.iter().map(|(on, amount)| (*on, amount.get())).collect();
+        check_annual_cost(schedule, &flows, log);
         self.count("schedule");
-        self.count("rate");
     }
 
     fn check_reminder(&mut self, bank: &TestBank, view: &LoanView, reminder: &CustomerDocument) {
@@ -171,7 +206,7 @@ impl DocumentChecker {
 
     /// Acts on the documents: day-end must collect exactly if the reminder says so, and the schedule's settlement
     /// amount must settle the loan. Then checks all receipts.
-    pub(super) fn check_promises(&mut self, bank: &mut TestBank) {
+    pub(super) fn check_promises(&mut self, bank: &mut TestBank, rng: &mut Rng) {
         let reminder = self.source(bank).reminder(LOAN);
         bank.set_balance(AMPLE_BALANCE);
         if let Ok(reminder) = reminder {
@@ -201,10 +236,15 @@ impl DocumentChecker {
             assert_eq!(minor(fact(&self.source(bank).schedule(LOAN).unwrap(), "To settle")), 0);
             self.count("written-off schedule");
         }
-        self.check_amounts(bank);
+        self.check_amounts(bank, rng);
         let bank = &*bank;
         for movement in &bank.movements {
             self.check_receipt(bank, movement);
+            if !movement.is_cash {
+                let source = DocumentSource { language: Language::Chinese, ..self.source(bank) };
+                let receipt = source.receipt(movement.id).unwrap();
+                assert_eq!(parse_chinese(fact(&receipt, "金额大写")), movement.amount.abs(), "{receipt:?}");
+            }
         }
     }
 }

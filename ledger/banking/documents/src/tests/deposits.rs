@@ -1,6 +1,7 @@
 //! Checks deposit rate letters against the ledger: the interest that a customer calculates from the letter alone
 //! must be the interest that day-end pays.
 
+use super::checks::{find_fact, minor};
 use super::steps::Rng;
 use crate::{CustomerDocument, DocumentSettings, DocumentSource, Language};
 use fen_book::{AccountId, Timestamp};
@@ -13,7 +14,7 @@ use serde_json::{Value, json};
 const SAVER: AccountId = AccountId::new(1);
 const DAYS: i64 = 100;
 
-fn execute(ledger: &dyn Connection, line: &Value) {
+pub(super) fn execute(ledger: &dyn Connection, line: &Value) {
     let reply = ledger.execute_line(&line.to_string()).unwrap();
     assert!(reply.contains("\"created\""), "{line}: {reply}");
 }
@@ -52,6 +53,9 @@ fn yearly_interest(rates: &str, balance: i128) -> i128 {
 
 /// Returns the interest that a letter promises on a balance for [`DAYS`] days, in minor units.
 fn promised_interest(letter: &CustomerDocument, from: Day, balance: i128) -> i128 {
+    if find_fact(letter, "Minimum balance").is_some_and(|minimum| balance < minor(minimum)) {
+        return 0;
+    }
     let (mut rates, mut total) = ("", 0);
     for day in (0..DAYS).map(|offset| from.plus_days(offset).unwrap()) {
         let start = format!("From {} on", format_day(Language::English, day));
@@ -78,6 +82,12 @@ fn check_letter(seed: u64) {
         product["introductory"] = json!({"months": rng.between(1, 2), "tiers": random_tiers(rng)});
     }
     let balance = i128::from(rng.choose(&[300_000, 500_000, 2_000_000, 9_000_000]));
+    if rng.one_in(2) {
+        // The balance just reaches the minimum or just misses it, so an error of one minor unit changes the interest.
+        let minimum = balance + rng.choose(&[0, 1]);
+        let amount = format!("{}.{:02}", minimum / 100, minimum % 100);
+        product["minimum"] = json!({"amount": amount, "by": rng.choose(&["day", "average"])});
+    }
     let ledger = Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000));
     let accounts = [1, 2].map(|id| json!({"id": id, "ledger": 156, "code": id}));
     let credit = json!({"id": 9, "debit_account_id": 2, "credit_account_id": 1, "amount": balance.to_string(),
@@ -108,5 +118,5 @@ fn check_letter(seed: u64) {
 
 #[test]
 fn deposit_earns_what_its_rate_letter_states() {
-    (0..24).for_each(check_letter);
+    super::check_seeds(0..24, check_letter);
 }

@@ -1,19 +1,25 @@
 //! Checks every amount on every loan document against the ledger, after each step of the random event sequences
-//! that also test the loan invariants. `FEN_DOCUMENT_SEEDS=FIRST..END` runs that range of sequences.
+//! that also test the loan invariants. `FEN_DOCUMENT_SEEDS=FIRST..END` runs that range of seeds, in the tests
+//! of deposits and takings loans too.
 
 mod bank;
 mod checks;
+mod cost;
 mod deposits;
+mod rates;
 #[allow(dead_code, reason = "the loan invariant tests use the rest")]
 #[path = "../../../../testing/script/tests/loan_invariants/scenario.rs"]
 mod scenario;
 #[allow(dead_code, reason = "the loan invariant tests use the rest")]
 #[path = "../../../../testing/script/tests/loan_invariants/steps.rs"]
 mod steps;
+mod takings;
+mod words;
 
 use bank::TestBank;
 use checks::DocumentChecker;
-use steps::{Kind, Step, random_sequence};
+use std::ops::Range;
+use steps::{Kind, Rng, Step, random_sequence};
 
 fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
     let (setup, mut steps) = random_sequence(seed);
@@ -27,32 +33,52 @@ fn check_sequence(seed: u64, checker: &mut DocumentChecker) {
     // Half of the borrowers keep some money in their account, from which day-end can collect.
     let kept = if seed.is_multiple_of(2) { 0 } else { setup.amount / 5 };
     let mut bank = TestBank::disburse(&setup, kept);
+    let rng = &mut Rng(!seed);
+    checker.check_amounts(&bank, rng);
     for step in &steps {
-        bank.step(step);
-        checker.check_amounts(&bank);
+        if let Some(days) = bank.days_closed_by(step) {
+            checker.wait_and_check_rate(&mut bank, days);
+        } else if !bank.step(step) {
+            continue;
+        }
+        checker.check_amounts(&bank, rng);
     }
-    checker.check_promises(&mut bank);
+    if seed % 4 == 3 {
+        checker.check_cost_of_punctual_loan(&setup, &steps);
+    }
+    checker.check_promises(&mut bank, rng);
 }
 
-#[test]
-fn documents_agree_with_the_ledger_after_random_events() {
-    let range = std::env::var("FEN_DOCUMENT_SEEDS").unwrap_or_else(|_| "1000000..1000024".to_owned());
-    let (first, end) = range.split_once("..").expect("FEN_DOCUMENT_SEEDS has the form FIRST..END");
-    let mut checker = DocumentChecker::default();
-    let seeds = first.parse::<u64>().unwrap()..end.parse::<u64>().unwrap();
+/// Runs a check for each seed of `FEN_DOCUMENT_SEEDS`, or else of the default range, and lists the seeds that fail.
+fn check_seeds(default: Range<u64>, mut check: impl FnMut(u64)) {
+    let seeds = std::env::var("FEN_DOCUMENT_SEEDS").map_or(default, |range| {
+        let (first, end) = range.split_once("..").expect("FEN_DOCUMENT_SEEDS has the form FIRST..END");
+        first.parse().unwrap()..end.parse().unwrap()
+    });
     let failed: Vec<u64> = seeds
         .filter(|seed| {
-            let check = std::panic::AssertUnwindSafe(|| check_sequence(*seed, &mut checker));
+            let check = std::panic::AssertUnwindSafe(|| check(*seed));
             std::panic::catch_unwind(check).inspect_err(|_| eprintln!("seed {seed} failed")).is_err()
         })
         .collect();
     assert!(failed.is_empty(), "these seeds failed: {failed:?}");
+}
+
+#[test]
+fn documents_agree_with_the_ledger_after_random_events() {
+    let mut checker = DocumentChecker::default();
+    check_seeds(3_000_000..3_000_024, |seed| check_sequence(seed, &mut checker));
     for kind in [
         "statement",
+        "statement with an opening balance",
         "receipt",
         "receipt of several postings",
         "schedule",
+        "annual cost of a punctual loan",
         "rate",
+        "rate from a date",
+        "rate in advance",
+        "rate letter withheld",
         "reminder",
         "payoff",
         "written-off schedule",

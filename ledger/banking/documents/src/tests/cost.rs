@@ -1,0 +1,63 @@
+//! Checks the schedule's annual cost by discounting cash flows in floating point.
+
+use super::bank::{AMPLE_BALANCE, LOAN, TestBank};
+use super::checks::{DocumentChecker, find_fact};
+use super::scenario::Setup;
+use super::steps::{Kind, Step};
+use crate::CustomerDocument;
+use fen_terms::Day;
+
+#[allow(clippy::cast_precision_loss, reason = "test amounts have fewer than 53 bits")]
+fn present_value(flows: &[(Day, i128)], percent: f64) -> f64 {
+    let start = flows.iter().map(|(on, _)| *on).min().unwrap();
+    let years = |on: Day| f64::from(start.days_until(on)) / 365.0;
+    flows.iter().map(|(on, amount)| *amount as f64 / (1.0 + percent / 100.0).powf(years(*on))).sum()
+}
+
+/// Checks that the present value of the borrower's payments is zero at a rate that rounds to the printed cost.
+/// Amounts that the borrower receives are negative.
+pub(super) fn check_annual_cost(schedule: &CustomerDocument, flows: &[(Day, i128)], log: &[String]) {
+    const HALF_OF_LAST_DIGIT: f64 = 0.005_000_1;
+    const PERCENT_MAX: f64 = 1e8;
+    let Some(cost) = find_fact(schedule, "Annual cost") else {
+        let has_no_cost = present_value(flows, 0.0) < 0.0 || present_value(flows, PERCENT_MAX) >= 0.0;
+        assert!(has_no_cost, "no annual cost for {flows:?}: {log:#?}");
+        return;
+    };
+    let percent: f64 = cost.strip_suffix(" %").unwrap().parse().unwrap();
+    let [below, above] =
+        [-HALF_OF_LAST_DIGIT, HALF_OF_LAST_DIGIT].map(|by| present_value(flows, percent + by));
+    assert!(below * above <= 0.0, "annual cost {cost} leaves {below} to {above} of {flows:?}: {log:#?}");
+}
+
+impl DocumentChecker {
+    /// Runs the steps that change the contract for a borrower who pays everything on its due date, and checks the
+    /// annual cost against the money that moves in the journal until the loan is repaid.
+    pub(super) fn check_cost_of_punctual_loan(&mut self, setup: &Setup, steps: &[Step]) {
+        let mut bank = TestBank::disburse(setup, AMPLE_BALANCE);
+        bank.wait_and_pay(0);
+        for step in steps {
+            use Kind::{ChangePeriods, ChangeRate, DeferFar, Draw, MoveDueDate, Reprice, Restructure};
+            let changes_terms =
+                [Draw, ChangeRate, ChangePeriods, MoveDueDate, Restructure, DeferFar, Reprice];
+            if let Kind::Wait(days) = step.kind {
+                bank.wait_and_pay(days);
+            } else if changes_terms.contains(&step.kind) || bank.charges_fee(step) {
+                bank.step(&Step::of(step.kind, step.seed));
+                bank.wait_and_pay(0);
+            }
+        }
+        if let Some(from) = bank.pending_repricing() {
+            bank.wait_and_pay(i64::from(bank.today().days_until(from)) + 1);
+        }
+        let schedule = self.source(&bank).schedule(LOAN).unwrap();
+        let last = bank.view().rows.iter().map(|row| row.due_on).max().unwrap();
+        bank.wait_and_pay(bank.today().days_until(last).max(0).into());
+        assert_eq!(bank.view().outstanding.total().get(), 0, "{:#?}", bank.log);
+        let of_loan = bank.movements.iter().filter(|movement| !movement.is_cash);
+        let flows: Vec<(Day, i128)> =
+            of_loan.map(|movement| (movement.on.unwrap_or(setup.starts_on), -movement.amount)).collect();
+        check_annual_cost(&schedule, &flows, &bank.log);
+        self.count("annual cost of a punctual loan");
+    }
+}
