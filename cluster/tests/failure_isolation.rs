@@ -144,7 +144,7 @@ impl Customer {
     /// Returns a request for each report, and whether the report covers all shards.
     fn reports(&self) -> Vec<(Value, bool)> {
         let mut requests = Vec::new();
-        for route in Report::ROUTES {
+        for route in Report::REST_ROUTES {
             let mut request = match route.form {
                 ReportParameters::Query(_) if route.path.contains('{') => {
                     json!({"op": route.op, "loan_id": self.loan.to_string()})

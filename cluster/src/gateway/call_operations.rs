@@ -97,7 +97,8 @@ fn classify_rest(method: &Method, path: &str) -> CallAccess {
     let is_match = |route: &&Route| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
     // For a known path with an unsupported method, the only response is that the method is not allowed.
     let route = ROUTES.iter().find(is_match).or_else(|| ROUTES.iter().find(|route| route.path == path));
-    let is_command = || Report::ROUTES.iter().any(|report| report.path == path) || is_operation_path(path);
+    let is_command =
+        || Report::REST_ROUTES.iter().any(|report| report.path == path) || is_operation_path(path);
     route.map_or(if is_command() { CallAccess::ByContent } else { CallAccess::Unknown }, |route| route.access)
 }
 

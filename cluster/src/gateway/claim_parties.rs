@@ -51,7 +51,7 @@ impl ReceivableParties {
         }
         let holds =
             self.agreements.get(&assignment.from).map_or(&[][..], |agreement| agreement.holds.as_slice());
-        let is_held = holds.iter().any(|hold| assignment.with_recourse || hold.minor().is_none());
+        let is_held = holds.iter().any(|hold| assignment.with_recourse || hold.held_minor_units().is_none());
         is_held.then_some(Status::ExceedsHolds)
     }
 }

@@ -42,7 +42,7 @@ struct NamedResult(wire::Result);
 struct DayEndJsonResponse(wire::DayEnd);
 
 impl JsonResponse for NamedResult {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         let wire::Result { timestamp, name, .. } = &self.0;
         write!(out, "{{\"timestamp\":{timestamp},\"status\":\"{name}\"}}")
             .expect("writing to a string cannot fail");
@@ -50,7 +50,7 @@ impl JsonResponse for NamedResult {
 }
 
 impl JsonResponse for DayEndJsonResponse {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         let wire::DayEnd { result, business_date, loans, .. } = &self.0;
         let wire::Result { timestamp, name, .. } = result.clone().unwrap_or_default();
         let date =

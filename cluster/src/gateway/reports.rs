@@ -48,7 +48,7 @@ fn audit_subject(report: &Report) -> String {
         ReportSubject::Product => return "all products".to_owned(),
         ReportSubject::Portfolio => return "the portfolio".to_owned(),
     };
-    describe_ids(kind, &report.ids())
+    describe_ids(kind, &report.requested_ids())
 }
 
 /// Hides a customer's limits, and the amounts paid against them, from a caller who may not read their

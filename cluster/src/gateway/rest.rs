@@ -55,7 +55,7 @@ const ACCOUNT_ENTRIES_LIMIT_DEFAULT: &str = "100";
 
 /// Builds the router for all REST paths.
 pub(crate) fn routes(gateway: Gateway) -> Router {
-    let reports = Report::ROUTES.iter().fold(Router::new(), |router, route| {
+    let reports = Report::REST_ROUTES.iter().fold(Router::new(), |router, route| {
         let handler = move |gateway, path, query, headers| report(route, gateway, path, query, headers);
         router.route(route.path, get(handler))
     });

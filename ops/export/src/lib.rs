@@ -16,7 +16,7 @@ pub mod spreadsheet;
 mod text;
 
 pub use address::Address;
-pub use fen_json::report::export::{ACCOUNT_COLUMNS, LIMIT_COLUMN, TRANSFER_COLUMNS, kind};
+pub use fen_json::report::export::{ACCOUNT_COLUMNS, LIMIT_COLUMN, TRANSFER_COLUMNS, record_kind_name};
 pub use holders::{write_customers, write_deposits};
 pub use lending::{write_instalments, write_loan_table};
 pub use loans::write_loans;

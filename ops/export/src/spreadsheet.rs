@@ -6,7 +6,7 @@
 
 use crate::text::write;
 use crate::{ExportError, Selection, WrittenRecords};
-use fen_json::report::export::kind;
+use fen_json::report::export::record_kind_name;
 use fen_ledger::export::ExportLine;
 use fen_ledger::{Account, AccountFlags, Amount, BusinessDate, Timestamp};
 use fen_terms::{Currency, Day};
@@ -75,7 +75,7 @@ fn transfer(line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
         date(line.booked_on),
         date(line.value_on),
         id(record.id.get()),
-        kind(line).to_owned(),
+        record_kind_name(line).to_owned(),
         id(record.debit_account_id.get()),
         id(record.credit_account_id.get()),
         major_units(record.amount, ledger),

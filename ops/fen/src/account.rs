@@ -70,12 +70,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let callers = EntryCallers::of(connection.as_ref(), account_id, &entries)?;
     if json {
         let mut out = String::from("{\"position\":");
-        position.write(&mut out);
+        position.append_json(&mut out);
         write!(out, ",\"opened_by\":{}", json!(callers.account)).expect("writing to a string cannot fail");
         out.push_str(",\"entries\":[");
         for (index, (entry, requested_by)) in entries.iter().zip(&callers.entries).enumerate() {
             out.push_str(if index > 0 { "," } else { "" });
-            entry.write(&mut out);
+            entry.append_json(&mut out);
             // Reopen the JSON object to add one more field.
             out.pop();
             write!(out, ",\"asked_by\":{}}}", json!(requested_by)).expect("writing to a string cannot fail");

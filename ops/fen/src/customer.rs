@@ -300,7 +300,7 @@ impl CustomerReport {
     fn to_json(&self) -> Result<String, Failure> {
         let accounts = self.accounts.iter().zip(&self.rules).map(|(account, rules)| {
             let mut text = String::new();
-            account.write(&mut text);
+            account.append_json(&mut text);
             let mut output = parse_json(&text)?;
             if let Some(agreed) = rules.as_ref().filter(|agreed| !agreed.holds.is_empty()) {
                 output["holds"] = json!(agreed.holds);
@@ -469,7 +469,7 @@ impl CustomerReport {
 
 /// Formats the amount that a court or the bank holds on an account. Empty if there is no hold.
 fn format_holds(agreed: &AgreementsResponse, ledger: u32) -> String {
-    match agreed.holds.iter().map(HoldResponse::minor).sum::<Option<u128>>() {
+    match agreed.holds.iter().map(HoldResponse::held_minor_units).sum::<Option<u128>>() {
         Some(0) => String::new(),
         Some(sum) => print::unsigned_money(ledger, sum),
         None => translate!("cli-common-all"),

@@ -88,7 +88,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         DayEndCommand::Status { books } => {
             let status = books.open()?.day_end_status()?;
             print_stdout(&if json {
-                report::day_end_status(&status) + "\n"
+                report::format_day_end_status(&status) + "\n"
             } else {
                 format_status(&status)
             })?;

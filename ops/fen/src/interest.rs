@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         Failure::rejected(translate!("cli-common-terms-are", malformed = malformed.display_with_line(&text)))
             .help(text!("cli-interest-fen-interest-help-shows-terms"))
     })?;
-    let (deposit, currency) = deposits::deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
+    let (deposit, currency) = deposits::parse_deposit(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let earned = interest(&deposit).map_err(|status| {
         Failure::rejected(format!("{}: {status}", status.field())).help(i18n::terms_remedy(
             "deposit",

@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
-use fen_json::product_reply::{ProductTerm, TermSource, parse_product, terms};
+use fen_json::product_reply::{ProductTerm, TermSource, list_product_terms, parse_product};
 use fen_json::product_values::read_product;
 use fen_ledger::LedgerError;
 use fen_terms::Currency;
@@ -128,7 +128,7 @@ fn warnings(product: &Value) -> Vec<String> {
 /// Lists the terms that the file omits: those that take their default, and those that each loan must specify.
 fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
-    let omitted = terms(&product).into_iter().filter(|term| fields[term.name].is_null());
+    let omitted = list_product_terms(&product).into_iter().filter(|term| fields[term.name].is_null());
     let (per_loan, by_default): (Vec<ProductTerm>, Vec<ProductTerm>) =
         omitted.partition(|term| term.source == TermSource::Loan);
     let line = |label: &str, terms: &[ProductTerm], descriptions: fn(&ProductTerm) -> String| {

@@ -264,7 +264,7 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     });
     let rule = rows.into_iter().flatten().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
     let holds = holds.iter().map(|held| {
-        let amount = held.minor().map_or_else(|| translate!("cli-rule-everything"), money);
+        let amount = held.held_minor_units().map_or_else(|| translate!("cli-rule-everything"), money);
         let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
         let awaiting =
             awaiting.map(|names| translate!("cli-rule-awaiting-agreement-of", names)).unwrap_or_default();

@@ -222,7 +222,7 @@ fn search_transfers(request: &TransferSearchArguments, json: bool) -> Result<Exi
     }
     let exit = if found.faults.is_empty() { Exit::Done } else { Exit::Rejected };
     if json {
-        print_stdout(&(report::transfer_page(&found, next.as_deref()) + "\n"))?;
+        print_stdout(&(report::format_transfer_page(&found, next.as_deref()) + "\n"))?;
         return Ok(exit);
     }
     let columns = [
@@ -277,7 +277,7 @@ fn search_accounts(request: &AccountSearchArguments, json: bool) -> Result<Exit,
     let connection = page.books.open()?;
     let (found, next) = connection.find_accounts(search, page.period(), page.after.clone())?;
     if json {
-        print_stdout(&(report::account_page(&found, next.as_deref()) + "\n"))?;
+        print_stdout(&(report::format_account_page(&found, next.as_deref()) + "\n"))?;
         return Ok(Exit::Done);
     }
     let columns = [

@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let sums = report::totals_by_ledger(&lines);
     let is_balanced = sums.iter().all(|(_, debits, credits)| debits == credits);
     if json {
-        print_stdout(&(report::trial_balance_as_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
+        print_stdout(&(report::format_trial_balance_as_of(&lines, Some(as_of.unwrap_or(today))) + "\n"))?;
     } else {
         print_stdout(&(heading(as_of, (date_label, today)) + &format_text(&lines, &sums, is_balanced)))?;
     }

@@ -1,7 +1,7 @@
 //! Parquet rows for transfers and accounts: the same columns as `fen export`, with database types.
 
 use crate::table::{ParquetGroup, ParquetRow};
-use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, day, kind};
+use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, day, record_kind_name};
 use fen_ledger::Account;
 use fen_ledger::export::ExportLine;
 
@@ -41,7 +41,7 @@ impl ParquetRow for PostedRow {
     fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError> {
         group.u64_column(|row| row.line.number.get())?;
         group.string_column(|row| row.line.record.id.to_string())?;
-        group.string_column(|row| kind(&row.line).to_owned())?;
+        group.string_column(|row| record_kind_name(&row.line).to_owned())?;
         group.string_column(|row| row.line.record.debit_account_id.to_string())?;
         group.string_column(|row| row.line.record.credit_account_id.to_string())?;
         group.amount_column(|row| row.line.record.amount.get())?;

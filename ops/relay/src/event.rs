@@ -99,7 +99,7 @@ fn transfer_type(record: &Transfer) -> &'static str {
 
 fn account_parts(account: &Account) -> EventParts {
     let mut data = String::new();
-    account.write(&mut data);
+    account.append_json(&mut data);
     EventParts {
         kind: "fen.account.opened".into(),
         subject: format!("accounts/{}", account.id),
@@ -111,7 +111,7 @@ fn account_parts(account: &Account) -> EventParts {
 
 fn transfer_parts(kind: &'static str, record: &Transfer) -> EventParts {
     let mut data = String::new();
-    record.write(&mut data);
+    record.append_json(&mut data);
     EventParts {
         kind: kind.into(),
         subject: format!("transfers/{}", record.id),

@@ -45,7 +45,7 @@ impl AccountAgreements {
 
     /// Returns the part of an amount that is not on hold.
     pub(super) fn subtract_holds(&self, minor: u128) -> u128 {
-        let held = self.purpose.holds.iter().map(|hold| hold.minor().unwrap_or(u128::MAX));
+        let held = self.purpose.holds.iter().map(|hold| hold.held_minor_units().unwrap_or(u128::MAX));
         minor.saturating_sub(held.fold(0, u128::saturating_add))
     }
 
@@ -288,8 +288,9 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
         TableColumn::Text(strings.action),
     ];
     let row = |hold: &HoldResponse| {
-        let amount =
-            hold.minor().map(|minor| money(context.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
+        let amount = hold
+            .held_minor_units()
+            .map(|minor| money(context.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
         let release = html! {
             input type="hidden" name="reference" value=(hold.reference);
             button.plain { (strings.release_hold) }

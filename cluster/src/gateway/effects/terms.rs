@@ -31,7 +31,7 @@ fn format_term(name: &str, value: Option<&Value>, ledger: u32) -> String {
 }
 
 fn terms_of(view: &ProductResponse) -> BTreeMap<String, Value> {
-    let Value::Object(terms) = view.fields() else { return BTreeMap::new() };
+    let Value::Object(terms) = view.to_json_object() else { return BTreeMap::new() };
     terms.into_iter().filter(|(name, _)| !METADATA_FIELDS.contains(&name.as_str())).collect()
 }
 

@@ -11,7 +11,7 @@ use fen_access::audit::{AuditQuery, format_timestamp};
 use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply, ProposalView};
 use fen_access::{Grant, Principal, Role, Scope};
 use fen_json::terms::ObjectFields;
-use fen_json::{FieldError, FieldPath, Json, id, integer, list, text};
+use fen_json::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_string};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -88,7 +88,7 @@ async fn approve_or_withdraw_proposal(
 }
 
 fn owned_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
-    text(json, path).map(str::to_owned)
+    parse_string(json, path).map(str::to_owned)
 }
 
 pub(super) fn approve(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
@@ -125,20 +125,24 @@ pub(super) fn list_grants(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse
 }
 
 fn parse_principal(json: &Json, path: &FieldPath) -> Result<Principal, FieldError> {
-    text(json, path)?.parse::<Principal>().map_err(|reason| path.error(reason))
+    parse_string(json, path)?.parse::<Principal>().map_err(|reason| path.error(reason))
 }
 
 fn parse_role(json: &Json, path: &FieldPath) -> Result<Role, FieldError> {
-    text(json, path)?.parse::<Role>().map_err(|reason| path.error(reason))
+    parse_string(json, path)?.parse::<Role>().map_err(|reason| path.error(reason))
 }
 
 fn parse_ledger_codes(json: &Json, path: &FieldPath) -> Result<BTreeSet<u32>, FieldError> {
-    list(json, path)?.iter().enumerate().map(|(index, json)| integer(json, &path.element(index))).collect()
+    expect_list(json, path)?
+        .iter()
+        .enumerate()
+        .map(|(index, json)| parse_integer(json, &path.element(index)))
+        .collect()
 }
 
 /// Parses product ids into the decimal form in which scopes compare them.
 fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<BTreeSet<String>, FieldError> {
-    let elements = list(json, path)?.iter().enumerate();
+    let elements = expect_list(json, path)?.iter().enumerate();
     elements.map(|(index, json)| id(json, &path.element(index)).map(|product| product.to_string())).collect()
 }
 
@@ -148,8 +152,8 @@ fn parse_scope(json: &Json, path: &FieldPath) -> Result<Scope, FieldError> {
     Ok(Scope {
         ledgers: fields.optional("ledgers", parse_ledger_codes)?.unwrap_or_default(),
         products: fields.optional("products", parse_product_ids)?.unwrap_or_default(),
-        up_to: fields.optional("up_to", integer)?,
-        per_day: fields.optional("per_day", integer)?,
+        up_to: fields.optional("up_to", parse_integer)?,
+        per_day: fields.optional("per_day", parse_integer)?,
     })
 }
 

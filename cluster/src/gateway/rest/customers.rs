@@ -8,8 +8,8 @@ use super::reports::{invalid_field, parse_id};
 use super::{JsonEndpointRequest, JsonEndpointResponse};
 use crate::gateway::{ExecuteError, Gateway, malformed_response};
 use fen_customers::{ContactNote, CustomerDetails, CustomerReply, CustomerRequest, DetailField, text_key};
-use fen_json::terms::{ObjectFields, day};
-use fen_json::{FieldError, FieldPath, Json, id, integer, text};
+use fen_json::terms::{ObjectFields, parse_date};
+use fen_json::{FieldError, FieldPath, Json, id, parse_integer, parse_string};
 use serde_json::{Value, json};
 
 /// The maximum length of a field or a description, in bytes.
@@ -24,7 +24,7 @@ pub(super) fn customer_number(id: u128) -> u64 {
 }
 
 fn personal_text(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
-    let value = text(json, path)?;
+    let value = parse_string(json, path)?;
     if value.len() > TEXT_BYTES_MAX {
         return Err(path.error(format!("is longer than {TEXT_BYTES_MAX} bytes")));
     }
@@ -102,7 +102,7 @@ pub(super) fn list_contact_notes(page: JsonEndpointRequest<'_>) -> JsonEndpointR
 fn parse_contact_note(fields: &ObjectFields) -> Result<CustomerDetails, FieldError> {
     let note = ContactNote {
         id: fields.required("id", id)?,
-        on: fields.required("on", day)?.to_string(),
+        on: fields.required("on", parse_date)?.to_string(),
         loan_id: fields.required("loan_id", id)?,
         author: fields.required("author", personal_text)?,
         text: fields.required("text", personal_text)?,
@@ -123,7 +123,7 @@ pub(super) fn add_contact_note(page: JsonEndpointRequest<'_>) -> JsonEndpointRes
 
 fn parse_search(fields: &ObjectFields) -> Result<(String, usize), FieldError> {
     let text = fields.required("text", personal_text)?;
-    let limit: u16 = fields.optional("limit", integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
+    let limit: u16 = fields.optional("limit", parse_integer)?.unwrap_or(SEARCH_MATCHES_DEFAULT);
     if !(1..=SEARCH_MATCHES_MAX).contains(&limit) {
         return Err(fields.path_of("limit").error(format!("must be from 1 to {SEARCH_MATCHES_MAX}")));
     }

@@ -9,7 +9,7 @@ use fen_book::AccountId;
 use fen_console::services::general_ledger::{PostingSide, Voucher, VoucherLine};
 use fen_json::responses::Date;
 use fen_json::terms::ObjectFields;
-use fen_json::{FieldError, FieldPath, Json, id, integer, list, text};
+use fen_json::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_string};
 use fen_terms::Day;
 
 fn required_day(request: &WorkflowRequest<'_>, name: &str) -> Result<Day, ExecuteError> {
@@ -23,7 +23,7 @@ fn required_period(request: &WorkflowRequest<'_>) -> Result<(Day, Day), ExecuteE
 }
 
 fn parse_posting_side(json: &Json, path: &FieldPath) -> Result<PostingSide, FieldError> {
-    match text(json, path)? {
+    match parse_string(json, path)? {
         "debit" => Ok(PostingSide::Debit),
         "credit" => Ok(PostingSide::Credit),
         _ => Err(path.error("must be debit or credit")),
@@ -35,12 +35,12 @@ fn parse_voucher_line(json: &Json, path: &FieldPath) -> Result<VoucherLine, Fiel
     Ok(VoucherLine {
         account: AccountId::new(fields.required("account_id", id)?),
         side: fields.required("side", parse_posting_side)?,
-        amount: fields.required("amount", integer)?,
+        amount: fields.required("amount", parse_integer)?,
     })
 }
 
 fn parse_voucher_lines(json: &Json, path: &FieldPath) -> Result<Vec<VoucherLine>, FieldError> {
-    list(json, path)?
+    expect_list(json, path)?
         .iter()
         .enumerate()
         .map(|(index, json)| parse_voucher_line(json, &path.element(index)))
@@ -50,9 +50,9 @@ fn parse_voucher_lines(json: &Json, path: &FieldPath) -> Result<Vec<VoucherLine>
 fn parse_voucher(fields: &ObjectFields) -> Result<Voucher, FieldError> {
     let voucher = Voucher {
         id: fields.required("id", id)?,
-        ledger: fields.required("ledger", integer)?,
+        ledger: fields.required("ledger", parse_integer)?,
         lines: fields.required("lines", parse_voucher_lines)?,
-        narrative: fields.required("narrative", |json, path| text(json, path).map(str::to_owned))?,
+        narrative: fields.required("narrative", |json, path| parse_string(json, path).map(str::to_owned))?,
     };
     match voucher.legs() {
         Ok(_) => Ok(voucher),

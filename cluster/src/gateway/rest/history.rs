@@ -128,7 +128,7 @@ pub(super) fn handle_transfer_search(page: JsonEndpointRequest<'_>) -> JsonEndpo
         let transfers: Result<_, String> = page.transfers.iter().map(records::transfer).collect();
         let errors = page.faults.iter().map(|error| error.as_str().into()).collect();
         let found = FoundTransfers { transfers: transfers.map_err(malformed_reply)?, faults: errors };
-        Ok(Some(report::transfer_page(&found, next_cursor(&page.next))))
+        Ok(Some(report::format_transfer_page(&found, next_cursor(&page.next))))
     })
 }
 
@@ -138,7 +138,7 @@ pub(super) fn handle_account_search(page: JsonEndpointRequest<'_>) -> JsonEndpoi
         let request = account_search(query)?;
         let page = gateway.search_accounts(request, call).await?;
         let found: Result<Vec<_>, String> = page.accounts.iter().map(records::account).collect();
-        Ok(Some(report::account_page(&found.map_err(malformed_reply)?, next_cursor(&page.next))))
+        Ok(Some(report::format_account_page(&found.map_err(malformed_reply)?, next_cursor(&page.next))))
     })
 }
 

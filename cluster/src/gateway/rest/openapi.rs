@@ -107,7 +107,7 @@ fn build_openapi_document() -> Value {
     for route in ROUTES {
         paths[route.path][route.method] = route_operation(route, &mut schemas);
     }
-    for report in Report::ROUTES {
+    for report in Report::REST_ROUTES {
         paths[report.path]["get"] = report_operation(report, &mut schemas);
     }
     for &operation in WriteOperation::ALL {

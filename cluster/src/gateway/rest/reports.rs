@@ -195,7 +195,9 @@ pub(super) fn portfolio(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'
 }
 
 pub(super) fn day_end_status(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {
-    Box::pin(async move { Ok(Some(report::day_end_status(&page.gateway.day_end_status(page.call).await?))) })
+    Box::pin(async move {
+        Ok(Some(report::format_day_end_status(&page.gateway.day_end_status(page.call).await?)))
+    })
 }
 
 pub(super) fn trial_balance(page: JsonEndpointRequest<'_>) -> JsonEndpointResponse<'_> {

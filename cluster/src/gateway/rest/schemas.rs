@@ -26,7 +26,7 @@ use fen_json::report::{
     AccountPageResponse, DayEndResponse, LoanStatementResponse, PortfolioResponse, Report, StatementResponse,
     TransferPageResponse, TrialBalanceResponse, TurnoversResponse,
 };
-use fen_json::responses::{HasSchema, MinorUnits, nullable, schema_reference, string_schema};
+use fen_json::responses::{HasSchema, MinorUnits, nullable_schema, schema_reference, string_schema};
 use serde_json::{Map, Value, json};
 
 /// Schemas by name.
@@ -62,7 +62,9 @@ pub(super) fn all_named_schemas() -> Schemas {
         AccountPageResponse::schema(),
         TurnoversResponse::schema(),
     ];
-    for mut response in responses.into_iter().chain(Report::ROUTES.iter().map(|report| (report.schema)())) {
+    for mut response in
+        responses.into_iter().chain(Report::REST_ROUTES.iter().map(|report| (report.schema)()))
+    {
         extract_named(&mut response, &mut schemas);
     }
     for (name, schema) in &mut schemas {
@@ -149,7 +151,7 @@ fn extract_named(node: &mut Value, schemas: &mut Schemas) {
     }
     let is_nullable = fields.insert("type".to_owned(), json!("object")).is_some_and(|kind| kind.is_array());
     let mut replacement =
-        if is_nullable { nullable(schema_reference(&name)) } else { schema_reference(&name) };
+        if is_nullable { nullable_schema(schema_reference(&name)) } else { schema_reference(&name) };
     if let Some(description) = field_description {
         replacement["description"] = description;
     }
@@ -205,7 +207,7 @@ fn add_field(object: &mut Value, declaration: &str) {
 /// Returns the schema of a type in the notation of this module.
 pub(super) fn field_type(text: &str) -> Value {
     if let Some(inner) = text.strip_suffix('?') {
-        return nullable(field_type(inner));
+        return nullable_schema(field_type(inner));
     }
     if let Some((item, bound)) = text.strip_prefix('[').and_then(|rest| rest.rsplit_once(']')) {
         let mut list = json!({"type": "array", "items": field_type(item)});

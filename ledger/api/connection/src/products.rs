@@ -34,7 +34,7 @@ impl StoredProduct {
 
 impl From<ProductResponse> for StoredProduct {
     fn from(response: ProductResponse) -> Self {
-        Self { fields: response.fields(), product: Some(response.product) }
+        Self { fields: response.to_json_object(), product: Some(response.product) }
     }
 }
 

@@ -115,7 +115,7 @@ responses! {
 
 impl HoldResponse {
     /// Returns the amount in minor units, or `None` if all funds are held.
-    pub fn minor(&self) -> Option<u128> {
+    pub fn held_minor_units(&self) -> Option<u128> {
         self.amount.parse().ok()
     }
 }

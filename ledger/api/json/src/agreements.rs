@@ -6,12 +6,15 @@
 use crate::decisions;
 use crate::deposits::{DEPOSIT_FIELDS, parse_deposit_terms};
 use crate::fields::parse_each;
-use crate::line::{Field, events};
+use crate::line::{Field, parse_events};
 use crate::microfinance::{parse_microfinance_action, write_microfinance};
 use crate::receivables::{parse_receivable_command, write_receivable};
-use crate::terms::{ObjectFields, booking_date, choices, day};
+use crate::terms::{ObjectFields, choices, parse_booking_date, parse_date};
 use crate::write::{append, write_date};
-use crate::{FieldError, FieldPath, Json, boolean, id, integer, list, parse_minor_units, text};
+use crate::{
+    FieldError, FieldPath, Json, expect_list, id, parse_boolean, parse_integer, parse_minor_units,
+    parse_string,
+};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AGREEMENT_ORDERS_MAX, AgreementAction, AgreementOrder, Correction};
 use fen_book::customer::{CustomerRecord, CustomerState};
@@ -46,7 +49,7 @@ const AMOUNT_FIELDS: [&str; 11] = [
 
 /// Parses the products in a line: those in its `events`, or the line itself as a single product.
 pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProduct>, FieldError> {
-    events(json, fields, usize::MAX, parse_deposit_product)
+    parse_events(json, fields, usize::MAX, parse_deposit_product)
 }
 
 /// Parses the events of a line for an operation on an agreement or a receivable.
@@ -59,7 +62,7 @@ pub fn parse_agreement_orders(
     let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
     let parse_event =
         if spec.area == OperationArea::Receivables { parse_receivable_command } else { parse_operation };
-    events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| {
+    parse_events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| {
         parse_event(op, &ObjectFields::of(json, path, &known)?)
     })
 }
@@ -68,7 +71,7 @@ fn parse_deposit_product(json: &Json, path: &FieldPath) -> Result<DepositProduct
     let term_fields = DEPOSIT_FIELDS.into_iter().filter(|name| !DEPOSIT_ONLY_FIELDS.contains(name));
     let product_fields = ["op", "id", "ledger", "charges", "dormant_after_months"];
     let known: Vec<&str> = product_fields.into_iter().chain(term_fields).collect();
-    let ledger: u32 = ObjectFields::of(json, path, &known)?.required("ledger", integer)?;
+    let ledger: u32 = ObjectFields::of(json, path, &known)?.required("ledger", parse_integer)?;
     let currency = Currency::from_number(ledger).ok_or_else(|| {
         path.field("ledger")
             .error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
@@ -78,7 +81,7 @@ fn parse_deposit_product(json: &Json, path: &FieldPath) -> Result<DepositProduct
     let terms = parse_deposit_terms(&fields, currency)?;
     let charges = fields
         .optional("charges", |json, path| parse_charges(json, path, currency, terms.overdraft.is_some()))?;
-    let dormant_after = fields.optional("dormant_after_months", integer)?.unwrap_or_default();
+    let dormant_after = fields.optional("dormant_after_months", parse_integer)?.unwrap_or_default();
     if dormant_after > 0 && terms.term.is_some() {
         let reason =
             "cannot be combined with term; a term deposit has no movements, so it never becomes dormant";
@@ -118,10 +121,10 @@ fn parse_charges(
         opening: amount("opening")?,
         monthly: amount("monthly")?,
         payment: amount("payment")?,
-        free_payments: fields.optional("free_payments", integer)?.unwrap_or_default(),
+        free_payments: fields.optional("free_payments", parse_integer)?.unwrap_or_default(),
         overdraft_day: amount("overdraft_day")?,
         overdraft_month_max: amount("overdraft_month_max")?,
-        may_overdraw: fields.optional("may_overdraw", boolean)?.unwrap_or(has_overdraft),
+        may_overdraw: fields.optional("may_overdraw", parse_boolean)?.unwrap_or(has_overdraft),
     })
 }
 
@@ -194,11 +197,11 @@ fn amount_in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Option<Json
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
 fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<AgreementOrder, FieldError> {
-    let on = fields.optional("effective_on", booking_date)?;
+    let on = fields.optional("effective_on", parse_booking_date)?;
     let action = match op {
         WriteOperation::OpenDeposit => AgreementAction::OpenDeposit {
             product_id: fields.required("product_id", id)?,
-            renews: fields.optional("renews", boolean)?.unwrap_or_default(),
+            renews: fields.optional("renews", parse_boolean)?.unwrap_or_default(),
         },
         WriteOperation::CloseDeposit => AgreementAction::CloseDeposit,
         WriteOperation::SetRule => AgreementAction::SetRule(Box::new(parse_spending_rule(fields)?)),
@@ -221,7 +224,7 @@ fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<Agreemen
         }
         WriteOperation::ValueTransfer => AgreementAction::ValueTransfer {
             transfer_id: TransferId::new(fields.required("transfer_id", id)?),
-            value_on: fields.required("value_on", day)?,
+            value_on: fields.required("value_on", parse_date)?,
             correction: parse_interest_correction(fields)?,
         },
         WriteOperation::SetSweep => AgreementAction::SetSweep(Sweep {
@@ -241,9 +244,11 @@ fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<Agreemen
         }
         WriteOperation::SetCustomer => AgreementAction::SetCustomer(Box::new(parse_customer_record(fields)?)),
         WriteOperation::ClosePeriod => {
-            AgreementAction::ClosePeriod { through: fields.required("through", day)? }
+            AgreementAction::ClosePeriod { through: fields.required("through", parse_date)? }
         }
-        WriteOperation::ReopenPeriod => AgreementAction::ReopenPeriod { from: fields.required("from", day)? },
+        WriteOperation::ReopenPeriod => {
+            AgreementAction::ReopenPeriod { from: fields.required("from", parse_date)? }
+        }
         _ => return Err(fields.path_of("op").error("is not an operation on an agreement")),
     };
     let account_id = if let AgreementAction::Decide(decision) = &action {
@@ -270,7 +275,7 @@ fn parse_hold_amount(json: &Json, path: &FieldPath) -> Result<Amount, FieldError
 }
 
 fn parse_level(json: &Json, path: &FieldPath) -> Result<u8, FieldError> {
-    let level: u16 = integer(json, path)?;
+    let level: u16 = parse_integer(json, path)?;
     u8::try_from(level).map_err(|_| path.error("must be from 0 to 255"))
 }
 
@@ -284,12 +289,12 @@ fn parse_customer_record(fields: &ObjectFields) -> Result<CustomerRecord, FieldE
     let record = CustomerRecord {
         state: state.unwrap_or(CustomerState::Active),
         level: fields.optional("level", parse_level)?.unwrap_or_default(),
-        ledger: LedgerCode::new(fields.optional("ledger", integer)?.unwrap_or_default()),
+        ledger: LedgerCode::new(fields.optional("ledger", parse_integer)?.unwrap_or_default()),
         day_max: amount("day_max")?,
         year_max: amount("year_max")?,
         balance_max: amount("balance_max")?,
         owed_max: amount("owed_max")?,
-        shares_facts: fields.optional("shares_facts", boolean)?.unwrap_or_default(),
+        shares_facts: fields.optional("shares_facts", parse_boolean)?.unwrap_or_default(),
         reference: fields.optional("reference", id)?.unwrap_or_default(),
     };
     let limits = [record.day_max, record.year_max, record.balance_max, record.owed_max];
@@ -317,17 +322,17 @@ fn parse_spending_rule(fields: &ObjectFields) -> Result<SpendingRule, FieldError
     Ok(SpendingRule {
         payees: parse_account_ids(fields, "payees", PAYEES_MAX)?,
         payee_codes: fields
-            .optional("payee_codes", |json, path| parse_bounded_list(json, path, PAYEES_MAX, integer))?
+            .optional("payee_codes", |json, path| parse_bounded_list(json, path, PAYEES_MAX, parse_integer))?
             .unwrap_or_default()
             .into_iter()
             .map(Code::new)
             .collect(),
-        from: fields.optional("from", day)?,
-        until: fields.optional("until", day)?,
+        from: fields.optional("from", parse_date)?,
+        until: fields.optional("until", parse_date)?,
         payment_max: amount("payment_max")?,
         day_max: amount("day_max")?,
         total_max: amount("total_max")?,
-        payments_max: fields.optional("payments_max", integer)?,
+        payments_max: fields.optional("payments_max", parse_integer)?,
         rest_to: fields.optional("rest_to", id)?.map(AccountId::new),
     })
 }
@@ -338,7 +343,7 @@ fn parse_bounded_list<T>(
     count_max: usize,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    let values = list(json, path)?;
+    let values = expect_list(json, path)?;
     if values.len() > count_max {
         return Err(path.error(format!("{} elements; at most {count_max} are allowed", values.len())));
     }

@@ -1,14 +1,20 @@
 //! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
 use super::agreements::{deposit_products, parse_agreement_orders};
-use super::filters::{account_filter, query_filter};
-use super::line::{Field, batch, field_values, parse_batch_field, parse_lookup_ids, single_field};
-use super::loans::{LoanEventRequest, business_date, loan_events};
+use super::filters::{parse_account_filter, parse_query_filter};
+use super::line::{
+    Field, field_values, only_field_value, parse_batch_field, parse_batch_records, parse_lookup_ids,
+};
+use super::loans::{LoanEventRequest, business_date, parse_loan_events};
 use super::products;
-use super::records::{AccountEvent, chain_end, limit_change, parse_account_event, transfer};
+use super::records::{
+    AccountEvent, parse_account_event, parse_limit_change, parse_post_or_void_of_chain, parse_transfer,
+};
 use crate::report::Report;
-use crate::terms::booking_date;
-use crate::{FieldError, FieldPath, Json, boolean, integer, object, required, text};
+use crate::terms::parse_booking_date;
+use crate::{
+    FieldError, FieldPath, Json, expect_object, parse_boolean, parse_integer, parse_string, require_field,
+};
 use fen_book::agreement::command::AgreementOrder;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::{Product, ProductId};
@@ -68,7 +74,7 @@ pub enum ExecCommand {
 }
 
 /// All ops except those of [`WriteOperation`] and [`Report`]. They are listed in the error for an unknown op.
-pub const OPS: [&str; 17] = [
+pub const OPERATION_NAMES: [&str; 17] = [
     "create_accounts",
     "create_transfers",
     "set_limits",
@@ -118,44 +124,46 @@ impl ExecCommand {
 /// Parses the command in a line.
 pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
     let root = FieldPath::Root;
-    let fields = object(json, &root)?;
-    let op = required(fields.iter().find(|(name, _)| name == "op"), &root, "op")?;
+    let fields = expect_object(json, &root)?;
+    let op = require_field(fields.iter().find(|(name, _)| name == "op"), &root, "op")?;
     let op_path = root.field("op");
-    match text(&op.1, &op_path)? {
+    match parse_string(&op.1, &op_path)? {
         "create_accounts" => parse_create_accounts(fields),
         "create_transfers" => parse_create_transfers(fields),
         "set_limits" => {
-            Ok(ExecCommand::SetLimits(parse_batch_field(fields, "events", EVENTS_MAX, limit_change)?))
+            Ok(ExecCommand::SetLimits(parse_batch_field(fields, "events", EVENTS_MAX, parse_limit_change)?))
         }
-        "post_pending_chains" => {
-            parse_chain_ends(fields, TransferFlags::POST_PENDING_TRANSFER).map(ExecCommand::PostPendingChains)
-        }
-        "void_pending_chains" => {
-            parse_chain_ends(fields, TransferFlags::VOID_PENDING_TRANSFER).map(ExecCommand::VoidPendingChains)
-        }
+        "post_pending_chains" => parse_posts_or_voids_of_chains(fields, TransferFlags::POST_PENDING_TRANSFER)
+            .map(ExecCommand::PostPendingChains),
+        "void_pending_chains" => parse_posts_or_voids_of_chains(fields, TransferFlags::VOID_PENDING_TRANSFER)
+            .map(ExecCommand::VoidPendingChains),
         "lookup_accounts" => Ok(ExecCommand::LookupAccounts(parse_lookup_ids(fields, AccountId::new)?)),
         "lookup_transfers" => Ok(ExecCommand::LookupTransfers(parse_lookup_ids(fields, TransferId::new)?)),
         "lookup_positions" => Ok(ExecCommand::LookupPositions(parse_lookup_ids(fields, AccountId::new)?)),
         "get_account_transfers" => {
-            Ok(ExecCommand::AccountTransfers(account_filter(single_field(fields, "filter")?)?))
+            Ok(ExecCommand::AccountTransfers(parse_account_filter(only_field_value(fields, "filter")?)?))
         }
         "get_account_balances" => {
-            Ok(ExecCommand::AccountBalances(account_filter(single_field(fields, "filter")?)?))
+            Ok(ExecCommand::AccountBalances(parse_account_filter(only_field_value(fields, "filter")?)?))
         }
-        "query_accounts" => Ok(ExecCommand::QueryAccounts(query_filter(single_field(fields, "filter")?)?)),
-        "query_transfers" => Ok(ExecCommand::QueryTransfers(query_filter(single_field(fields, "filter")?)?)),
+        "query_accounts" => {
+            Ok(ExecCommand::QueryAccounts(parse_query_filter(only_field_value(fields, "filter")?)?))
+        }
+        "query_transfers" => {
+            Ok(ExecCommand::QueryTransfers(parse_query_filter(only_field_value(fields, "filter")?)?))
+        }
         "tick" => parse_tick(fields),
-        "put_product" => products::products(json, fields).map(ExecCommand::PutProducts),
+        "put_product" => products::parse_products(json, fields).map(ExecCommand::PutProducts),
         "day_end" => parse_day_end(fields),
         "lookup_products" => Ok(ExecCommand::LookupProducts(parse_lookup_ids(fields, ProductId::from)?)),
         "put_deposit_product" => deposit_products(json, fields).map(ExecCommand::PutDepositProducts),
         op => {
-            if let Some(report) = Report::read(op, fields) {
+            if let Some(report) = Report::parse_request_fields(op, fields) {
                 return report.map(ExecCommand::Report);
             }
             if let Some(operation) = WriteOperation::from_name(op) {
                 return if operation.spec().area == OperationArea::Loans {
-                    Ok(ExecCommand::Loans(operation.name(), loan_events(op, json, fields)?))
+                    Ok(ExecCommand::Loans(operation.name(), parse_loan_events(op, json, fields)?))
                 } else {
                     Ok(ExecCommand::Agreements(
                         operation.name(),
@@ -164,14 +172,19 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
                 };
             }
             let writes = WriteOperation::ALL.iter().map(|operation| operation.name());
-            let known: Vec<&str> = OPS.into_iter().chain(writes).chain(Report::OPS.iter().copied()).collect();
+            let known: Vec<&str> = OPERATION_NAMES
+                .into_iter()
+                .chain(writes)
+                .chain(Report::OPERATION_NAMES.iter().copied())
+                .collect();
             Err(op_path.error(format!("is an unknown op; expected one of {}", known.join(", "))))
         }
     }
 }
 
 fn parse_day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
-    let through = booking_date(single_field(fields, "through")?, &FieldPath::Root.field("through"))?;
+    let through =
+        parse_booking_date(only_field_value(fields, "through")?, &FieldPath::Root.field("through"))?;
     Ok(ExecCommand::DayEnd(business_date(through)))
 }
 
@@ -199,22 +212,28 @@ fn parse_create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
 
 fn parse_create_transfers(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     let [events, balances] = field_values(fields, ["events", "balances"])?;
-    let events = required(events, &FieldPath::Root, "events")?;
-    let with_balances = balances.map(|json| boolean(json, &FieldPath::Root.field("balances"))).transpose()?;
-    let transfers = batch(events, "events", EVENTS_MAX, transfer)?;
+    let events = require_field(events, &FieldPath::Root, "events")?;
+    let with_balances =
+        balances.map(|json| parse_boolean(json, &FieldPath::Root.field("balances"))).transpose()?;
+    let transfers = parse_batch_records(events, "events", EVENTS_MAX, parse_transfer)?;
     Ok(match with_balances {
         Some(true) => ExecCommand::CreateTransfersWithBalances(transfers),
         Some(false) | None => ExecCommand::CreateTransfers(transfers),
     })
 }
 
-fn parse_chain_ends(fields: &[Field], flags: TransferFlags) -> Result<Vec<ChainEnd>, FieldError> {
-    parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| chain_end(json, path, flags))
+fn parse_posts_or_voids_of_chains(
+    fields: &[Field],
+    flags: TransferFlags,
+) -> Result<Vec<ChainEnd>, FieldError> {
+    parse_batch_field(fields, "events", CHAIN_ENDS_MAX, |json, path| {
+        parse_post_or_void_of_chain(json, path, flags)
+    })
 }
 
 fn parse_tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     let path = FieldPath::Root.field("nanoseconds");
-    let nanoseconds: u64 = integer(single_field(fields, "nanoseconds")?, &path)?;
+    let nanoseconds: u64 = parse_integer(only_field_value(fields, "nanoseconds")?, &path)?;
     if nanoseconds > TIMESTAMP_MAX.get() {
         return Err(path.error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
     }
@@ -232,17 +251,17 @@ mod tests {
     use fen_book::operations::OperationSpec;
     use fen_book::{Amount, Code, LedgerCode, TimeoutSeconds, Timestamp};
 
-    fn read(line: &str) -> Result<ExecCommand, (String, String)> {
+    fn parse_test_line(line: &str) -> Result<ExecCommand, (String, String)> {
         parse_command(&parse(line).unwrap()).map_err(|error| (error.field, error.reason))
     }
 
-    fn error_field(line: &str) -> String {
-        read(line).unwrap_err().0
+    fn field_of_parse_error(line: &str) -> String {
+        parse_test_line(line).unwrap_err().0
     }
 
     #[test]
     fn every_op_parses_and_reports_its_name() {
-        for op in OPS {
+        for op in OPERATION_NAMES {
             let line = match op {
                 "create_accounts"
                 | "create_transfers"
@@ -258,7 +277,7 @@ mod tests {
                 "tick" => format!("{{\"op\":\"{op}\",\"nanoseconds\":\"5\"}}"),
                 _ => format!("{{\"op\":\"{op}\",\"filter\":{{}}}}"),
             };
-            assert_eq!(read(&line).unwrap().op(), op);
+            assert_eq!(parse_test_line(&line).unwrap().op(), op);
         }
     }
 
@@ -267,7 +286,7 @@ mod tests {
         for &operation in WriteOperation::ALL {
             let OperationSpec { name, example, .. } = *operation.spec();
             assert_eq!(WriteOperation::from_name(name), Some(operation), "{name} is declared twice");
-            let command = read(example).unwrap_or_else(|error| panic!("{example}: {error:?}"));
+            let command = parse_test_line(example).unwrap_or_else(|error| panic!("{example}: {error:?}"));
             assert_eq!(command.op(), name);
             let mut feed = String::new();
             if let ExecCommand::Loans(_, events) = command {
@@ -290,7 +309,11 @@ mod tests {
             }
             let change: serde_json::Value = serde_json::from_str(&format!("{{\"code\":0{feed}}}")).unwrap();
             assert_eq!(change["op"], name);
-            assert_eq!(error_field(&example.replacen('{', "{\"unknown\":1,", 1)), "unknown", "{name}");
+            assert_eq!(
+                field_of_parse_error(&example.replacen('{', "{\"unknown\":1,", 1)),
+                "unknown",
+                "{name}"
+            );
         }
     }
 
@@ -300,7 +323,7 @@ mod tests {
             "amount":"max","pending_id":"00000000-0000-0000-0000-000000000003","user_data_128":"4",
             "user_data_64":"18446744073709551615","user_data_32":6,"timeout":"7","ledger":8,"code":"9",
             "flags":["linked","pending","linked"],"timestamp":"10"}]}"#;
-        let ExecCommand::CreateTransfers(transfers) = read(text).unwrap() else {
+        let ExecCommand::CreateTransfers(transfers) = parse_test_line(text).unwrap() else {
             panic!("unexpected command")
         };
         assert_eq!(
@@ -325,40 +348,49 @@ mod tests {
 
     #[test]
     fn first_error_reports_its_path() {
-        assert_eq!(error_field("[]"), "");
-        assert_eq!(error_field("{}"), "op");
-        assert_eq!(error_field(r#"{"op":1}"#), "op");
-        assert_eq!(error_field(r#"{"op":"create_account"}"#), "op");
-        assert_eq!(error_field(r#"{"op":"create_accounts"}"#), "events");
-        assert_eq!(error_field(r#"{"op":"create_accounts","events":{}}"#), "events");
-        assert_eq!(error_field(r#"{"op":"create_accounts","events":[],"ids":[]}"#), "ids");
-        assert_eq!(error_field(r#"{"op":"create_accounts","events":[{},7]}"#), "events[1]");
-        assert_eq!(error_field(r#"{"op":"create_accounts","events":[{"idd":1}]}"#), "events[0].idd");
-        assert_eq!(error_field(r#"{"op":"create_accounts","events":[{"code":65536}]}"#), "events[0].code");
+        assert_eq!(field_of_parse_error("[]"), "");
+        assert_eq!(field_of_parse_error("{}"), "op");
+        assert_eq!(field_of_parse_error(r#"{"op":1}"#), "op");
+        assert_eq!(field_of_parse_error(r#"{"op":"create_account"}"#), "op");
+        assert_eq!(field_of_parse_error(r#"{"op":"create_accounts"}"#), "events");
+        assert_eq!(field_of_parse_error(r#"{"op":"create_accounts","events":{}}"#), "events");
+        assert_eq!(field_of_parse_error(r#"{"op":"create_accounts","events":[],"ids":[]}"#), "ids");
+        assert_eq!(field_of_parse_error(r#"{"op":"create_accounts","events":[{},7]}"#), "events[1]");
+        assert_eq!(field_of_parse_error(r#"{"op":"create_accounts","events":[{"idd":1}]}"#), "events[0].idd");
         assert_eq!(
-            error_field(r#"{"op":"create_accounts","events":[{"flags":"linked"}]}"#),
+            field_of_parse_error(r#"{"op":"create_accounts","events":[{"code":65536}]}"#),
+            "events[0].code"
+        );
+        assert_eq!(
+            field_of_parse_error(r#"{"op":"create_accounts","events":[{"flags":"linked"}]}"#),
             "events[0].flags"
         );
         assert_eq!(
-            error_field(r#"{"op":"create_accounts","events":[{},{},{},{"flags":["pending"]}]}"#),
+            field_of_parse_error(r#"{"op":"create_accounts","events":[{},{},{},{"flags":["pending"]}]}"#),
             "events[3].flags[0]"
         );
         assert_eq!(
-            error_field(r#"{"op":"create_transfers","events":[{"flags":["linked",3]}]}"#),
+            field_of_parse_error(r#"{"op":"create_transfers","events":[{"flags":["linked",3]}]}"#),
             "events[0].flags[1]"
         );
-        assert_eq!(error_field(r#"{"op":"lookup_accounts","ids":["x"]}"#), "ids[0]");
-        assert_eq!(error_field(r#"{"op":"query_accounts","filter":{"debits":true}}"#), "filter.debits");
-        assert_eq!(error_field(r#"{"op":"get_account_transfers","filter":{"debits":1}}"#), "filter.debits");
-        assert_eq!(error_field(r#"{"op":"tick","nanoseconds":-1}"#), "nanoseconds");
+        assert_eq!(field_of_parse_error(r#"{"op":"lookup_accounts","ids":["x"]}"#), "ids[0]");
+        assert_eq!(
+            field_of_parse_error(r#"{"op":"query_accounts","filter":{"debits":true}}"#),
+            "filter.debits"
+        );
+        assert_eq!(
+            field_of_parse_error(r#"{"op":"get_account_transfers","filter":{"debits":1}}"#),
+            "filter.debits"
+        );
+        assert_eq!(field_of_parse_error(r#"{"op":"tick","nanoseconds":-1}"#), "nanoseconds");
     }
 
     #[test]
     fn batch_size_is_limited() {
         let lookup_line =
             |count: usize| format!(r#"{{"op":"lookup_transfers","ids":[{}]}}"#, vec!["1"; count].join(","));
-        assert!(read(&lookup_line(EVENTS_MAX)).is_ok());
-        let (field, reason) = read(&lookup_line(EVENTS_MAX + 1)).unwrap_err();
+        assert!(parse_test_line(&lookup_line(EVENTS_MAX)).is_ok());
+        let (field, reason) = parse_test_line(&lookup_line(EVENTS_MAX + 1)).unwrap_err();
         assert_eq!(field, "ids");
         assert!(reason.starts_with("8190 elements; this command accepts at most 8189"), "{reason}");
     }
@@ -367,7 +399,9 @@ mod tests {
     fn account_accepts_limit_and_opening_balance() {
         let line = r#"{"op":"create_accounts","events":[{"id":1,"ledger":1,"code":1},{"id":2,"limit":"500",
             "opening_balance":{"side":"credit","amount":"70","contra_account_id":9,"transfer_id":"0x77"}}]}"#;
-        let ExecCommand::OpenAccounts(openings) = read(line).unwrap() else { panic!("unexpected command") };
+        let ExecCommand::OpenAccounts(openings) = parse_test_line(line).unwrap() else {
+            panic!("unexpected command")
+        };
         assert!(!openings[0].has_balance());
         assert_eq!((openings[1].limit, openings[1].opening_credit), (Amount::new(500), Amount::new(70)));
         assert_eq!(
@@ -375,7 +409,9 @@ mod tests {
             (AccountId::new(9), TransferId::new(0x77))
         );
         let error_path = |part: &str| {
-            error_field(&format!(r#"{{"op":"create_accounts","events":[{{"opening_balance":{part}}}]}}"#))
+            field_of_parse_error(&format!(
+                r#"{{"op":"create_accounts","events":[{{"opening_balance":{part}}}]}}"#
+            ))
         };
         assert_eq!(error_path("5"), "events[0].opening_balance");
         assert_eq!(error_path("{}"), "events[0].opening_balance.side");
@@ -385,7 +421,8 @@ mod tests {
 
     #[test]
     fn transfers_can_request_balances() {
-        let parse_with = |rest: &str| read(&format!(r#"{{"op":"create_transfers","events":[]{rest}}}"#));
+        let parse_with =
+            |rest: &str| parse_test_line(&format!(r#"{{"op":"create_transfers","events":[]{rest}}}"#));
         assert_eq!(parse_with(""), Ok(ExecCommand::CreateTransfers(Vec::new())));
         assert_eq!(parse_with(r#","balances":false"#), Ok(ExecCommand::CreateTransfers(Vec::new())));
         assert_eq!(
@@ -398,9 +435,14 @@ mod tests {
     #[test]
     fn posting_or_voiding_a_chain_accepts_any_of_its_transfers() {
         let line = r#"{"op":"void_pending_chains","events":[{"id":"5","pending_id":"3"}]}"#;
-        let ExecCommand::VoidPendingChains(ends) = read(line).unwrap() else { panic!("unexpected command") };
+        let ExecCommand::VoidPendingChains(ends) = parse_test_line(line).unwrap() else {
+            panic!("unexpected command")
+        };
         assert_eq!((ends[0].id, ends[0].pending_id), (TransferId::new(5), TransferId::new(3)));
         assert_eq!(ends[0].flags, TransferFlags::VOID_PENDING_TRANSFER);
-        assert_eq!(error_field(r#"{"op":"post_pending_chains","events":[{"flags":[]}]}"#), "events[0].flags");
+        assert_eq!(
+            field_of_parse_error(r#"{"op":"post_pending_chains","events":[{"flags":[]}]}"#),
+            "events[0].flags"
+        );
     }
 }

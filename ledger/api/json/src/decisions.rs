@@ -1,8 +1,8 @@
 //! JSON for recording and looking up credit decisions. The field names match the output of `fen decide`.
 
 use crate::responses::responses;
-use crate::terms::{ObjectFields, day, percent};
-use crate::{FieldError, FieldPath, Json, id, integer, list, parse_minor_units, text};
+use crate::terms::{ObjectFields, parse_date, parse_percent};
+use crate::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_minor_units, parse_string};
 use data_encoding::HEXLOWER;
 use fen_book::decision::register::DecisionView;
 use fen_book::decision::{
@@ -32,11 +32,11 @@ pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecis
         scale: fields
             .required("scale", |json, path| parse_choice(json, path, ScoreScale::ALL, ScoreScale::name))?,
         score: fields.required("score", parse_score)?,
-        ledger: LedgerCode::new(fields.required("ledger", integer)?),
+        ledger: LedgerCode::new(fields.required("ledger", parse_integer)?),
         amount: amount("amount")?,
         limit: amount("limit")?,
-        annual_rate: fields.optional("annual_rate", percent)?,
-        periods: fields.optional("periods", integer)?,
+        annual_rate: fields.optional("annual_rate", parse_percent)?,
+        periods: fields.optional("periods", parse_integer)?,
         shared: fields.optional("shared", parse_shared_records)?.unwrap_or_default(),
         sandbox: fields.optional("sandbox", parse_sandbox)?,
     })
@@ -49,7 +49,7 @@ fn parse_choice<T: Copy>(
     variants: &[T],
     name: fn(T) -> &'static str,
 ) -> Result<T, FieldError> {
-    let input = text(json, path)?;
+    let input = parse_string(json, path)?;
     variants.iter().copied().find(|variant| name(*variant) == input).ok_or_else(|| {
         let known: Vec<&str> = variants.iter().map(|variant| name(*variant)).collect();
         path.error(format!("'{input}' is not one of {}", known.join(", ")))
@@ -57,7 +57,7 @@ fn parse_choice<T: Copy>(
 }
 
 fn parse_hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
-    let digits = text(json, path)?;
+    let digits = parse_string(json, path)?;
     let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
     let is_hash = digits.len() == 64 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let bytes: Option<Vec<u8>> = digits.as_bytes().chunks(2).filter(|_| is_hash).map(byte).collect();
@@ -67,13 +67,15 @@ fn parse_hash(json: &Json, path: &FieldPath) -> Result<Hash, FieldError> {
 fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
     let digits = match json {
         Json::Number(digits) => *digits,
-        Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => text(json, path)?,
+        Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
+            parse_string(json, path)?
+        }
     };
     digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
 fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
-    let records = list(json, path)?;
+    let records = expect_list(json, path)?;
     if records.len() > SHARED_MAX {
         return Err(path.error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len())));
     }
@@ -91,9 +93,9 @@ fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecor
 fn parse_sandbox(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
     let fields = ObjectFields::of(json, path, &["approvals", "amount", "last_day"])?;
     Ok(Sandbox {
-        approvals: fields.required("approvals", integer)?,
+        approvals: fields.required("approvals", parse_integer)?,
         amount: Amount::new(fields.required("amount", parse_minor_units)?),
-        last_day: fields.optional("last_day", day)?,
+        last_day: fields.optional("last_day", parse_date)?,
     })
 }
 
@@ -121,11 +123,11 @@ mod tests {
     use crate::parse;
     use fen_book::agreement::command::AgreementAction;
 
-    const LINE: &str = r#"{"op":"record_decision","id":"17","decision":"approve","scale":"points","score":"440","ledger":156,
+    const SAMPLE_DECISION_LINE: &str = r#"{"op":"record_decision","id":"17","decision":"approve","scale":"points","score":"440","ledger":156,
         "amount":"5000000","limit":"20000000","annual_rate":"9.6","periods":24,"model":"HASH","policy":"HASH","features":"HASH",
         "hash":"HASH","shared":[{"consent":"5","record":"HASH"}],"sandbox":{"approvals":5,"amount":"100","last_day":"2026-12-31"}}"#;
 
-    fn read(line: &str) -> Result<(u128, AgreementAction), (String, String)> {
+    fn parse_test_decision(line: &str) -> Result<(u128, AgreementAction), (String, String)> {
         match parse_command(&parse(&line.replace("HASH", &"0f".repeat(32))).unwrap()) {
             Ok(ExecCommand::Agreements("record_decision", mut operations)) => {
                 let operation = operations.remove(0);
@@ -138,12 +140,14 @@ mod tests {
 
     #[test]
     fn decision_without_account_is_stored_under_its_own_id() {
-        let (account, AgreementAction::Decide(decision)) = read(LINE).unwrap() else {
+        let (account, AgreementAction::Decide(decision)) = parse_test_decision(SAMPLE_DECISION_LINE).unwrap()
+        else {
             panic!("unexpected action")
         };
         assert_eq!((account, decision.id, decision.score.to_string().as_str()), (17, 17, "440"));
         assert_eq!((decision.model, decision.shared[0].consent), ([15; 32], 5));
-        let (account, _) = read(&LINE.replace("\"id\"", "\"account_id\":9,\"id\"")).unwrap();
+        let (account, _) =
+            parse_test_decision(&SAMPLE_DECISION_LINE.replace("\"id\"", "\"account_id\":9,\"id\"")).unwrap();
         assert_eq!(account, 9);
     }
 
@@ -157,8 +161,8 @@ mod tests {
             ("\"approvals\":5,", "", "sandbox.approvals"),
             ("\"hash\":\"HASH\",", "", "hash"),
         ] {
-            assert!(LINE.contains(from), "{from}");
-            assert_eq!(read(&LINE.replace(from, to)).unwrap_err().0, field);
+            assert!(SAMPLE_DECISION_LINE.contains(from), "{from}");
+            assert_eq!(parse_test_decision(&SAMPLE_DECISION_LINE.replace(from, to)).unwrap_err().0, field);
         }
     }
 }

@@ -26,7 +26,7 @@ pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, Field
 }
 
 /// Builds an object from the fields that are `Some`.
-fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
+fn object_without_absent_fields<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
     let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Value::Object(fields.collect())
 }
@@ -36,19 +36,19 @@ fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Valu
 struct TermsSerializer(Currency);
 
 impl TermsSerializer {
-    fn money(self, money: Money) -> Value {
+    fn money_json(self, money: Money) -> Value {
         json!(money.display(self.0.decimals()).to_string())
     }
 
-    fn rates(self, tiers: &[Tier]) -> (&'static str, Value) {
+    fn rate_tiers_field(self, tiers: &[Tier]) -> (&'static str, Value) {
         if let [Tier { above: Money::ZERO, annual_rate }] = tiers {
             return ("annual_rate", json!(annual_rate.to_string()));
         }
-        let tier = |tier: &Tier| json!({"above": self.money(tier.above), "annual_rate": tier.annual_rate.to_string()});
+        let tier = |tier: &Tier| json!({"above": self.money_json(tier.above), "annual_rate": tier.annual_rate.to_string()});
         ("tiers", tiers.iter().map(tier).collect())
     }
 
-    fn unit(self, unit: RoundingUnit) -> Value {
+    fn rounding_unit_json(self, unit: RoundingUnit) -> Value {
         let (minor, denominator) = unit.fraction();
         let scale = 10_u128.pow(u32::from(ROUNDING_UNIT_DECIMALS_MAX.saturating_sub(self.0.decimals())));
         json!(
@@ -58,27 +58,27 @@ impl TermsSerializer {
         )
     }
 
-    fn rounding(self, mode: RoundingMode, to: RoundingUnit) -> Map<String, Value> {
-        let rounding = [("mode", json!(mode.name())), ("to", self.unit(to))];
+    fn rounding_fields(self, mode: RoundingMode, to: RoundingUnit) -> Map<String, Value> {
+        let rounding = [("mode", json!(mode.name())), ("to", self.rounding_unit_json(to))];
         rounding.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
     }
 
-    fn overdraft(self, overdraft: Overdraft, charged: ChargedOverdraft) -> Value {
+    fn overdraft_json(self, overdraft: Overdraft, charged: ChargedOverdraft) -> Value {
         let charged = Some(charged).filter(|charged| *charged != ChargedOverdraft::BeyondFree);
-        object_of_present([
+        object_without_absent_fields([
             ("annual_rate", Some(json!(overdraft.annual_rate.to_string()))),
-            ("free", Some(self.money(overdraft.free))),
+            ("free", Some(self.money_json(overdraft.free))),
             ("charged", charged.map(|charged| json!(charged.name()))),
         ])
     }
 
-    fn withholding(self, tax: &Withholding) -> Value {
-        json!({"percent": tax.percent.to_string(), "rounding": self.rounding(tax.mode, tax.to)})
+    fn withholding_tax_json(self, tax: &Withholding) -> Value {
+        json!({"percent": tax.percent.to_string(), "rounding": self.rounding_fields(tax.mode, tax.to)})
     }
 
-    fn introductory(self, intro: &IntroductoryRates) -> Value {
-        let (name, rates) = self.rates(&intro.tiers);
-        object_of_present([("months", Some(json!(intro.months))), (name, Some(rates))])
+    fn introductory_rates_json(self, intro: &IntroductoryRates) -> Value {
+        let (name, rates) = self.rate_tiers_field(&intro.tiers);
+        object_without_absent_fields([("months", Some(json!(intro.months))), (name, Some(rates))])
     }
 
     /// Serializes the deposit's term, early withdrawal rules and post-maturity rules.
@@ -88,12 +88,12 @@ impl TermsSerializer {
             Term::MaturesOn(day) => json!({"matures_on": day.to_string()}),
         });
         let early = terms.early.map(|early| {
-            object_of_present([
+            object_without_absent_fields([
                 ("way", Some(json!(early.way.name()))),
                 ("annual_rate", early.annual_rate.map(|rate| json!(rate.to_string()))),
                 ("less", Some(json!(early.less.to_string()))),
                 ("days", Some(json!(early.days))),
-                ("part", early.part.map(|part| self.money(part))),
+                ("part", early.part.map(|part| self.money_json(part))),
                 ("held_rates", holding_period_rates_json(terms)),
             ])
         });
@@ -114,30 +114,32 @@ fn holding_period_rates_json(terms: &DepositTerms) -> Option<Value> {
 pub fn terms_to_json(terms: &DepositTerms, currency: Currency) -> Value {
     let serializer = TermsSerializer(currency);
     let changes = terms.changes.iter().map(|change| {
-        let (name, rates) = serializer.rates(&change.tiers);
-        object_of_present([("on", Some(json!(change.on.to_string()))), (name, Some(rates))])
+        let (name, rates) = serializer.rate_tiers_field(&change.tiers);
+        object_without_absent_fields([("on", Some(json!(change.on.to_string()))), (name, Some(rates))])
     });
     let changes: Vec<Value> = changes.collect();
     let minimum = terms.minimum.map(|minimum| {
         let by: MinimumBy = minimum.by;
-        json!({"amount": serializer.money(minimum.amount), "by": by.name()})
+        json!({"amount": serializer.money_json(minimum.amount), "by": by.name()})
     });
-    let posting = object_of_present([
+    let posting = object_without_absent_fields([
         ("every", Some(json!(terms.posting.every.name()))),
         ("last_day", terms.posting.last_day.map(Value::from)),
         ("booked", terms.posting.booked.map(|booked| json!(booked.name()))),
         ("year_ends_in", terms.year_ends_in.map(Value::from)),
     ]);
-    let mut rounding = serializer.rounding(terms.rounding.mode, terms.rounding.to);
+    let mut rounding = serializer.rounding_fields(terms.rounding.mode, terms.rounding.to);
     rounding.insert("each".to_owned(), json!(terms.rounding.each.name()));
     let withholding = terms.withholding.map(|tax| {
-        let all = core::iter::once(&tax).chain(&terms.further_taxes).map(|tax| serializer.withholding(tax));
-        if terms.further_taxes.is_empty() { serializer.withholding(&tax) } else { all.collect() }
+        let all = core::iter::once(&tax)
+            .chain(&terms.further_taxes)
+            .map(|tax| serializer.withholding_tax_json(tax));
+        if terms.further_taxes.is_empty() { serializer.withholding_tax_json(&tax) } else { all.collect() }
     });
-    let (name, rates) = serializer.rates(&terms.tiers);
+    let (name, rates) = serializer.rate_tiers_field(&terms.tiers);
     let has_tiers = terms.tier_rule != TierRule::WholeBalance;
     let has_changes = !changes.is_empty();
-    let mut output = object_of_present([
+    let mut output = object_without_absent_fields([
         (name, Some(rates)),
         ("tier_rule", has_tiers.then(|| json!(terms.tier_rule.name()))),
         ("changes", has_changes.then_some(Value::Array(changes))),
@@ -148,14 +150,14 @@ pub fn terms_to_json(terms: &DepositTerms, currency: Currency) -> Value {
         ("compounding", Some(json!(terms.compounding.name()))),
         ("posting", Some(posting)),
         ("rounding", Some(Value::Object(rounding))),
-        ("whole_units", terms.whole_units.map(|unit| serializer.money(unit))),
+        ("whole_units", terms.whole_units.map(|unit| serializer.money_json(unit))),
         (
             "overdraft",
-            terms.overdraft.map(|overdraft| serializer.overdraft(overdraft, terms.charged_overdraft)),
+            terms.overdraft.map(|overdraft| serializer.overdraft_json(overdraft, terms.charged_overdraft)),
         ),
         ("withholding", withholding),
         ("backdated", Some(json!(terms.backdated.name()))),
-        ("introductory", terms.introductory.as_ref().map(|intro| serializer.introductory(intro))),
+        ("introductory", terms.introductory.as_ref().map(|intro| serializer.introductory_rates_json(intro))),
     ]);
     for (name, value) in serializer.maturity_fields(terms) {
         if let Some(value) = value {

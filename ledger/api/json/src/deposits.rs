@@ -5,9 +5,10 @@
 
 use crate::fields::parse_each;
 use crate::terms::{
-    ObjectFields, choices, day, parse_currency, parse_decimal_digits, parse_money, percent, rounding_mode,
+    ObjectFields, choices, parse_currency, parse_date, parse_decimal_digits, parse_money, parse_percent,
+    rounding_mode,
 };
-use crate::{FieldError, FieldPath, Json, integer, text};
+use crate::{FieldError, FieldPath, Json, parse_integer, parse_string};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
     Counting, Deposit, DepositTerms, Early, EarlyWay, HeldRate, InterestRounding, IntroductoryRates,
@@ -60,12 +61,12 @@ choices! {
 }
 
 /// Parses a deposit and its currency.
-pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
+pub fn parse_deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
     let fields = ObjectFields::of(json, &FieldPath::Root, &DEPOSIT_FIELDS)?;
     let currency = fields.required("currency", parse_currency)?;
-    let opened_on = fields.required("opened_on", day)?;
+    let opened_on = fields.required("opened_on", parse_date)?;
     let terms = parse_deposit_terms(&fields, currency)?;
-    let closed_on = fields.optional("closed_on", day)?;
+    let closed_on = fields.optional("closed_on", parse_date)?;
     let mut deposit = Deposit {
         opened_on,
         through: opened_on,
@@ -76,7 +77,7 @@ pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
     // The closing or maturity date determines how long the deposit earns interest.
     let is_partial = deposit.terms.early.is_some_and(|early| early.part.is_some());
     let closed_on = closed_on.filter(|_| !is_partial);
-    let through = fields.optional("through", day)?.or(closed_on).or_else(|| deposit.matures_on());
+    let through = fields.optional("through", parse_date)?.or(closed_on).or_else(|| deposit.matures_on());
     let ends_too_early = |day: &fen_terms::Day| deposit.terms.term.is_some() && *day <= opened_on;
     if deposit.terms.term.is_some() && deposit.matures_on().as_ref().is_none_or(ends_too_early) {
         return Err(FieldPath::Root.field("term").error("must end after opened_on, and by 2200-12-31"));
@@ -155,9 +156,9 @@ fn parse_movements(json: &Json, path: &FieldPath, currency: Currency) -> Result<
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["on", "amount", "booked_on"])?;
         Ok(Movement {
-            on: fields.required("on", day)?,
+            on: fields.required("on", parse_date)?,
             amount: fields.required("amount", |json, path| parse_signed_money(json, path, currency))?,
-            booked_on: fields.optional("booked_on", day)?,
+            booked_on: fields.optional("booked_on", parse_date)?,
         })
     })
 }
@@ -219,7 +220,7 @@ fn parse_rate_changes(
         let fields = ObjectFields::of(json, path, &["on", "annual_rate", "tiers"])?;
         let tiers = parse_rates(&fields, currency)?;
         Ok(RateChange {
-            on: fields.required("on", day)?,
+            on: fields.required("on", parse_date)?,
             tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
         })
     })?;
@@ -237,7 +238,7 @@ fn parse_minimum_balance(json: &Json, path: &FieldPath, currency: Currency) -> R
 
 /// Parses a day count convention by its name or a common alias, or `months`.
 fn parse_day_count(json: &Json, path: &FieldPath) -> Result<Counting, FieldError> {
-    Counting::from_name(text(json, path)?).ok_or_else(|| {
+    Counting::from_name(parse_string(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
         path.error(format!("must be one of {}, months", known.join(", ")))
     })
@@ -248,7 +249,7 @@ fn parse_posting_schedule(json: &Json, path: &FieldPath) -> Result<(Posting, Opt
     let fields = ObjectFields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
     let parse_u8 = |name: &str, message: &str| {
         fields.optional(name, |json, path| {
-            let number: u16 = integer(json, path)?;
+            let number: u16 = parse_integer(json, path)?;
             u8::try_from(number).map_err(|_| path.error(message))
         })
     };
@@ -338,7 +339,7 @@ fn parse_introductory_rates(
     let fields = ObjectFields::of(json, path, &["months", "annual_rate", "tiers"])?;
     let tiers = parse_rates(&fields, currency)?;
     Ok(IntroductoryRates {
-        months: fields.required("months", integer)?,
+        months: fields.required("months", parse_integer)?,
         tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
     })
 }
@@ -369,12 +370,12 @@ fn parse_withholding(
         fields.optional("rounding", |json, path| parse_rounding(json, path, currency, fallback.mode))?;
     let (mode, to) =
         specified.map_or((fallback.mode, RoundingUnit::MINOR), |specified| (specified.mode, specified.to));
-    Ok(Withholding { percent: fields.required("percent", percent)?, mode, to })
+    Ok(Withholding { percent: fields.required("percent", parse_percent)?, mode, to })
 }
 
 fn parse_term(json: &Json, path: &FieldPath) -> Result<Term, FieldError> {
     let fields = ObjectFields::of(json, path, &["months", "matures_on"])?;
-    match (fields.optional("months", integer)?, fields.optional("matures_on", day)?) {
+    match (fields.optional("months", parse_integer)?, fields.optional("matures_on", parse_date)?) {
         (Some(months), None) => Ok(Term::Months(months)),
         (None, Some(day)) => Ok(Term::MaturesOn(day)),
         (None, None) => Err(path.field("months").error("is missing; specify it or matures_on")),
@@ -389,7 +390,7 @@ fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HeldR
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["months", "annual_rate"])?;
         Ok(HeldRate {
-            months: fields.required("months", integer)?,
+            months: fields.required("months", parse_integer)?,
             annual_rate: fields.required("annual_rate", parse_annual_rate)?,
         })
     })
@@ -408,7 +409,7 @@ fn parse_early_withdrawal(
         way: fields.required("way", early_way)?,
         annual_rate: fields.optional("annual_rate", parse_annual_rate)?,
         less: fields.optional("less", parse_annual_rate)?.unwrap_or(AnnualRate::ZERO),
-        days: fields.optional("days", integer)?.unwrap_or(0),
+        days: fields.optional("days", parse_integer)?.unwrap_or(0),
         part: fields.optional("part", |json, path| parse_money(json, path, currency))?,
     };
     Ok((early, held_rates))
@@ -427,16 +428,16 @@ mod tests {
     use super::*;
     use crate::parse;
 
-    const PLAIN: &str = r#"{"currency":"CNY","opened_on":"2026-01-05","through":"2026-07-01","annual_rate":"0.35",
+    const BASIC_DEPOSIT_JSON: &str = r#"{"currency":"CNY","opened_on":"2026-01-05","through":"2026-07-01","annual_rate":"0.35",
         "movements":[{"on":"2026-01-05","amount":"10000.00"},{"on":"2026-04-10","amount":"-4000"}]}"#;
 
-    fn read(text: &str) -> Result<(Deposit, Currency), FieldError> {
-        deposit(&parse(text).unwrap())
+    fn parse_test_deposit(text: &str) -> Result<(Deposit, Currency), FieldError> {
+        parse_deposit(&parse(text).unwrap())
     }
 
     #[test]
     fn plain_deposit_is_parsed() {
-        let (deposit, currency) = read(PLAIN).unwrap();
+        let (deposit, currency) = parse_test_deposit(BASIC_DEPOSIT_JSON).unwrap();
         assert_eq!(currency.code(), "CNY");
         let amounts: Vec<i128> = deposit.movements.iter().map(|movement| movement.amount).collect();
         assert_eq!(amounts, [1_000_000, -400_000]);
@@ -445,16 +446,24 @@ mod tests {
 
     #[test]
     fn omitted_fields_are_derived() {
-        let with =
-            |extra_fields: &str| read(&PLAIN.replace("\"through\":\"2026-07-01\"", extra_fields)).unwrap().0;
+        let with = |extra_fields: &str| {
+            parse_test_deposit(&BASIC_DEPOSIT_JSON.replace("\"through\":\"2026-07-01\"", extra_fields))
+                .unwrap()
+                .0
+        };
         assert_eq!(with("\"closed_on\":\"2026-05-01\"").through.to_string(), "2026-05-01");
         assert_eq!(with("\"term\":{\"months\":12}").through.to_string(), "2027-01-05");
         let lowest = with("\"through\":\"2026-07-01\",\"balance\":\"lowest_from_10th\"");
         assert_eq!(lowest.terms.day_count, Counting::Days(DayCount::Thirty360));
-        let overdrawn = PLAIN.replace("\"annual_rate\":\"0.35\"", "\"overdraft\":{\"annual_rate\":\"12\"}");
-        assert_eq!(read(&overdrawn).unwrap().0.terms.tiers[0].annual_rate, AnnualRate::ZERO);
+        let overdrawn =
+            BASIC_DEPOSIT_JSON.replace("\"annual_rate\":\"0.35\"", "\"overdraft\":{\"annual_rate\":\"12\"}");
+        assert_eq!(parse_test_deposit(&overdrawn).unwrap().0.terms.tiers[0].annual_rate, AnnualRate::ZERO);
         let tiers = "\"tiers\":[{\"above\":\"500\",\"annual_rate\":\"2\"},{\"annual_rate\":\"1\"}]";
-        let tiers = read(&PLAIN.replace("\"annual_rate\":\"0.35\"", tiers)).unwrap().0.terms.tiers;
+        let tiers = parse_test_deposit(&BASIC_DEPOSIT_JSON.replace("\"annual_rate\":\"0.35\"", tiers))
+            .unwrap()
+            .0
+            .terms
+            .tiers;
         assert_eq!(tiers.iter().map(|tier| tier.above.get()).collect::<Vec<_>>(), [0, 50_000]);
         let parse_whole_units = |value: &str| {
             with(&format!("\"through\":\"2026-07-01\",\"whole_units\":{value}")).terms.whole_units
@@ -468,8 +477,8 @@ mod tests {
     #[test]
     fn errors_name_the_field_path() {
         let with = |from: &str, to: &str| {
-            assert!(PLAIN.contains(from), "{from}");
-            read(&PLAIN.replace(from, to)).unwrap_err().field
+            assert!(BASIC_DEPOSIT_JSON.contains(from), "{from}");
+            parse_test_deposit(&BASIC_DEPOSIT_JSON.replace(from, to)).unwrap_err().field
         };
         assert_eq!(with("\"through\":\"2026-07-01\",", ""), "through");
         assert_eq!(with("-4000", "-4,000"), "movements[1].amount");

@@ -57,12 +57,12 @@ pub struct FieldError {
 }
 
 /// Returns the fields of an object, rejecting duplicates.
-pub fn object<'j, 'a>(
+pub fn expect_object<'j, 'a>(
     json: &'j Json<'a>,
     path: &FieldPath,
 ) -> Result<&'j [(std::borrow::Cow<'a, str>, Json<'a>)], FieldError> {
     let Json::Object(fields) = json else {
-        return Err(path.error(format!("must be an object, not {}", json.kind())));
+        return Err(path.error(format!("must be an object, not {}", json.type_name())));
     };
     if fields.len() > OBJECT_FIELDS_MAX {
         return Err(path.error(format!("{} fields; at most {OBJECT_FIELDS_MAX} are allowed", fields.len())));
@@ -76,11 +76,11 @@ pub fn object<'j, 'a>(
 }
 
 /// Returns the elements of a list.
-pub fn list<'j, 'a>(json: &'j Json<'a>, path: &FieldPath) -> Result<&'j [Json<'a>], FieldError> {
+pub fn expect_list<'j, 'a>(json: &'j Json<'a>, path: &FieldPath) -> Result<&'j [Json<'a>], FieldError> {
     match json {
         Json::List(values) => Ok(values),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::Object(_) => {
-            Err(path.error(format!("must be a list, not {}", json.kind())))
+            Err(path.error(format!("must be a list, not {}", json.type_name())))
         }
     }
 }
@@ -91,31 +91,38 @@ pub(crate) fn parse_each<T>(
     path: &FieldPath,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    list(json, path)?.iter().enumerate().map(|(index, json)| read(json, &path.element(index))).collect()
+    expect_list(json, path)?
+        .iter()
+        .enumerate()
+        .map(|(index, json)| read(json, &path.element(index)))
+        .collect()
 }
 
 /// Parses a string.
-pub fn text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, FieldError> {
+pub fn parse_string<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be a string, not {}", json.kind())))
+            Err(path.error(format!("must be a string, not {}", json.type_name())))
         }
     }
 }
 
 /// Parses `true` or `false`.
-pub fn boolean(json: &Json, path: &FieldPath) -> Result<bool, FieldError> {
+pub fn parse_boolean(json: &Json, path: &FieldPath) -> Result<bool, FieldError> {
     match json {
         Json::Boolean(value) => Ok(*value),
         Json::Null | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be true or false, not {}", json.kind())))
+            Err(path.error(format!("must be true or false, not {}", json.type_name())))
         }
     }
 }
 
 /// Parses an integer from 0 to the type's maximum, given as a JSON number or a string of decimal digits.
-pub fn integer<T: TryFrom<u128> + BoundedInteger>(json: &Json, path: &FieldPath) -> Result<T, FieldError> {
+pub fn parse_integer<T: TryFrom<u128> + BoundedInteger>(
+    json: &Json,
+    path: &FieldPath,
+) -> Result<T, FieldError> {
     let value = parse_decimal_integer(number_text(json, path)?, path, T::MAX_VALUE)?;
     T::try_from(value).map_err(|_| path.error(format!("exceeds the maximum of {}", T::MAX_VALUE)))
 }
@@ -125,7 +132,7 @@ pub fn parse_minor_units(json: &Json, path: &FieldPath) -> Result<u128, FieldErr
     match json {
         Json::Text(text) if text == "max" => Ok(u128::MAX),
         Json::Null | Json::Boolean(_) | Json::Number(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => {
-            integer::<u128>(json, path)
+            parse_integer::<u128>(json, path)
         }
     }
 }
@@ -153,13 +160,13 @@ pub fn parse_id(text: &str) -> Result<u128, String> {
 
 /// A type that can be parsed from a JSON field.
 pub(crate) trait FieldValue: Sized {
-    fn read(json: &Json, path: &FieldPath) -> Result<Self, FieldError>;
+    fn parse_field_value(json: &Json, path: &FieldPath) -> Result<Self, FieldError>;
 }
 
 macro_rules! field_values {
     ($($type:ty: |$json:ident, $path:ident| $read:expr;)*) => {$(
         impl FieldValue for $type {
-            fn read($json: &Json, $path: &FieldPath) -> Result<Self, FieldError> {
+            fn parse_field_value($json: &Json, $path: &FieldPath) -> Result<Self, FieldError> {
                 $read
             }
         }
@@ -167,25 +174,25 @@ macro_rules! field_values {
 }
 
 field_values! {
-    bool: |json, path| boolean(json, path);
-    u16: |json, path| integer(json, path);
-    u32: |json, path| integer(json, path);
-    u64: |json, path| integer(json, path);
-    u128: |json, path| integer(json, path);
+    bool: |json, path| parse_boolean(json, path);
+    u16: |json, path| parse_integer(json, path);
+    u32: |json, path| parse_integer(json, path);
+    u64: |json, path| parse_integer(json, path);
+    u128: |json, path| parse_integer(json, path);
     AccountId: |json, path| id(json, path).map(Self::new);
     TransferId: |json, path| id(json, path).map(Self::new);
-    Amount: |json, path| integer(json, path).map(Self::new);
-    Timestamp: |json, path| integer(json, path).map(Self::new);
-    LedgerCode: |json, path| integer(json, path).map(Self::new);
-    Code: |json, path| integer(json, path).map(Self::new);
-    TimeoutSeconds: |json, path| integer(json, path).map(Self::new);
+    Amount: |json, path| parse_integer(json, path).map(Self::new);
+    Timestamp: |json, path| parse_integer(json, path).map(Self::new);
+    LedgerCode: |json, path| parse_integer(json, path).map(Self::new);
+    Code: |json, path| parse_integer(json, path).map(Self::new);
+    TimeoutSeconds: |json, path| parse_integer(json, path).map(Self::new);
 }
 
 /// Parses an object, assigning each named field to its target, with the custom parser after `by` if there is
 /// one. Unknown fields are rejected.
 macro_rules! read_fields {
     (@place $json:ident, $path:ident, $($place:tt).+) => {
-        $($place).+ = $crate::fields::FieldValue::read($json, &$path)?
+        $($place).+ = $crate::fields::FieldValue::parse_field_value($json, &$path)?
     };
     (@place $json:ident, $path:ident, $($place:tt).+, |$value:ident, $at:ident| $read:expr) => {{
         let ($value, $at) = ($json, &$path);
@@ -194,7 +201,7 @@ macro_rules! read_fields {
     ($json:expr, $path:expr, {
         $($name:literal => $($place:tt).+ $(by |$value:ident, $at:ident| $read:expr)?,)*
     }) => {
-        for (name, json) in $crate::object($json, $path)? {
+        for (name, json) in $crate::expect_object($json, $path)? {
             let path = $path.field(name);
             match name.as_ref() {
                 $($name => $crate::fields::read_fields!(@place json, path, $($place).+ $(, |$value, $at| $read)?),)*
@@ -230,7 +237,7 @@ fn number_text<'j>(json: &'j Json<'_>, path: &FieldPath) -> Result<&'j str, Fiel
         Json::Number(digits) => Ok(digits),
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be an integer, not {}", json.kind())))
+            Err(path.error(format!("must be an integer, not {}", json.type_name())))
         }
     }
 }
@@ -275,7 +282,7 @@ fn quote_truncated(text: &str) -> String {
 }
 
 /// Returns the value of a required field, or an error if it is missing.
-pub fn required<T>(value: Option<T>, path: &FieldPath, name: &str) -> Result<T, FieldError> {
+pub fn require_field<T>(value: Option<T>, path: &FieldPath, name: &str) -> Result<T, FieldError> {
     value.ok_or_else(|| path.field(name).error("is missing"))
 }
 
@@ -289,34 +296,43 @@ mod tests {
     use super::*;
     use crate::parse;
 
-    fn read<T>(text: &str, read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>) -> Result<T, String> {
+    fn parse_test_value<T>(
+        text: &str,
+        read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
+    ) -> Result<T, String> {
         read(&parse(text).unwrap(), &FieldPath::Root.field("x")).map_err(|error| error.reason)
     }
 
     #[test]
     fn integers_parse_from_numbers_or_strings() {
-        assert_eq!(read("7", integer::<u16>), Ok(7));
-        assert_eq!(read("\"65535\"", integer::<u16>), Ok(65_535));
-        assert_eq!(read("\"007\"", integer::<u32>), Ok(7));
-        assert_eq!(read("65536", integer::<u16>), Err("exceeds the maximum of 65535".into()));
-        assert_eq!(read("18446744073709551615", integer::<u64>), Ok(u64::MAX));
-        assert_eq!(read("340282366920938463463374607431768211455", integer::<u128>), Ok(u128::MAX));
-        assert!(read("340282366920938463463374607431768211456", integer::<u128>).is_err());
-        assert_eq!(read("-1", integer::<u64>), Err("must not be negative".into()));
+        assert_eq!(parse_test_value("7", parse_integer::<u16>), Ok(7));
+        assert_eq!(parse_test_value("\"65535\"", parse_integer::<u16>), Ok(65_535));
+        assert_eq!(parse_test_value("\"007\"", parse_integer::<u32>), Ok(7));
+        assert_eq!(
+            parse_test_value("65536", parse_integer::<u16>),
+            Err("exceeds the maximum of 65535".into())
+        );
+        assert_eq!(parse_test_value("18446744073709551615", parse_integer::<u64>), Ok(u64::MAX));
+        assert_eq!(
+            parse_test_value("340282366920938463463374607431768211455", parse_integer::<u128>),
+            Ok(u128::MAX)
+        );
+        assert!(parse_test_value("340282366920938463463374607431768211456", parse_integer::<u128>).is_err());
+        assert_eq!(parse_test_value("-1", parse_integer::<u64>), Err("must not be negative".into()));
         for invalid in
             ["1.0", "1e3", "\"\"", "\"1 \"", "\"+1\"", "\"max\"", "\"0x1\"", "null", "true", "[]", "{}"]
         {
-            assert!(read(invalid, integer::<u64>).is_err(), "{invalid}");
+            assert!(parse_test_value(invalid, parse_integer::<u64>).is_err(), "{invalid}");
         }
     }
 
     #[test]
     fn ids_parse_from_decimal_hex_and_uuid() {
-        assert_eq!(read("\"255\"", id), Ok(255));
-        assert_eq!(read("255", id), Ok(255));
-        assert_eq!(read("\"0xFf\"", id), Ok(255));
-        assert_eq!(read("\"00000000-0000-0001-0000-0000000000ff\"", id), Ok((1 << 64) + 255));
-        assert_eq!(read("\"0xffffffffffffffffffffffffffffffff\"", id), Ok(u128::MAX));
+        assert_eq!(parse_test_value("\"255\"", id), Ok(255));
+        assert_eq!(parse_test_value("255", id), Ok(255));
+        assert_eq!(parse_test_value("\"0xFf\"", id), Ok(255));
+        assert_eq!(parse_test_value("\"00000000-0000-0001-0000-0000000000ff\"", id), Ok((1 << 64) + 255));
+        assert_eq!(parse_test_value("\"0xffffffffffffffffffffffffffffffff\"", id), Ok(u128::MAX));
         for invalid in [
             "\"0x\"",
             "\"0x1ffffffffffffffffffffffffffffffff\"",
@@ -326,16 +342,16 @@ mod tests {
             "\"0000000-00000-0001-0000-0000000000ff\"",
             "\"00000000-0000-0001-0000-0000000000fg\"",
         ] {
-            assert!(read(invalid, id).is_err(), "{invalid}");
+            assert!(parse_test_value(invalid, id).is_err(), "{invalid}");
         }
     }
 
     #[test]
     fn only_amounts_accept_max() {
-        assert_eq!(read("\"max\"", parse_minor_units), Ok(u128::MAX));
-        assert_eq!(read("\"1\"", parse_minor_units), Ok(1));
-        assert!(read("\"MAX\"", parse_minor_units).is_err());
-        assert!(read("\"0x10\"", parse_minor_units).is_err());
+        assert_eq!(parse_test_value("\"max\"", parse_minor_units), Ok(u128::MAX));
+        assert_eq!(parse_test_value("\"1\"", parse_minor_units), Ok(1));
+        assert!(parse_test_value("\"MAX\"", parse_minor_units).is_err());
+        assert!(parse_test_value("\"0x10\"", parse_minor_units).is_err());
     }
 
     #[test]
@@ -350,7 +366,7 @@ mod tests {
     #[test]
     fn duplicate_field_is_rejected() {
         let json = parse("{\"id\":1,\"code\":2,\"id\":1}").unwrap();
-        let error = object(&json, &FieldPath::Root).unwrap_err();
+        let error = expect_object(&json, &FieldPath::Root).unwrap_err();
         assert_eq!((error.field.as_str(), error.reason.as_str()), ("id", "is given twice"));
     }
 }

@@ -2,7 +2,7 @@
 //! credits and returns as many results as fit in one reply.
 
 use crate::fields::read_fields;
-use crate::{FieldError, FieldPath, Json, object};
+use crate::{FieldError, FieldPath, Json, expect_object};
 use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 
 /// The maximum number of results in one reply, used when `limit` is omitted.
@@ -10,9 +10,9 @@ use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 const RESULTS_MAX: u32 = EVENTS_MAX as u32;
 
 /// Parses the filter of `get_account_transfers` and `get_account_balances`.
-pub fn account_filter(json: &Json) -> Result<AccountFilter, FieldError> {
+pub fn parse_account_filter(json: &Json) -> Result<AccountFilter, FieldError> {
     let path = FieldPath::Root.field("filter");
-    let fields = object(json, &path)?;
+    let fields = expect_object(json, &path)?;
     let is_absent = |field: &str| fields.iter().all(|(name, _)| name != field);
     let both_sides = is_absent("debits") && is_absent("credits");
     let mut filter = AccountFilter {
@@ -38,7 +38,7 @@ pub fn account_filter(json: &Json) -> Result<AccountFilter, FieldError> {
 }
 
 /// Parses the filter of `query_accounts` and `query_transfers`.
-pub fn query_filter(json: &Json) -> Result<QueryFilter, FieldError> {
+pub fn parse_query_filter(json: &Json) -> Result<QueryFilter, FieldError> {
     let path = FieldPath::Root.field("filter");
     let mut filter = QueryFilter { limit: RESULTS_MAX, ..QueryFilter::default() };
     read_fields!(json, &path, {

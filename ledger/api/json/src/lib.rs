@@ -46,8 +46,8 @@ mod write;
 
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
-    FieldError, FieldPath, boolean, id, integer, list, object, parse_id, parse_minor_units, required, text,
-    unknown_field,
+    FieldError, FieldPath, expect_list, expect_object, id, parse_boolean, parse_id, parse_integer,
+    parse_minor_units, parse_string, require_field, unknown_field,
 };
 pub use parse::{SyntaxError, parse, parse_request};
 
@@ -76,7 +76,7 @@ pub enum Json<'a> {
 
 impl Json<'_> {
     /// Returns the name of the value's type, for messages such as "must be a list, not a string".
-    pub fn kind(&self) -> &'static str {
+    pub fn type_name(&self) -> &'static str {
         match self {
             Json::Null => "null",
             Json::Boolean(_) => "a boolean",

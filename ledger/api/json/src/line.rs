@@ -2,7 +2,7 @@
 
 use crate::fields::parse_each;
 use crate::terms::ObjectFields;
-use crate::{FieldError, FieldPath, Json, id, list, required, unknown_field};
+use crate::{FieldError, FieldPath, Json, expect_list, id, require_field, unknown_field};
 use fen_book::EVENTS_MAX;
 use std::borrow::Cow;
 
@@ -29,12 +29,12 @@ pub(crate) fn field_values<'j, 'a, const N: usize>(
 }
 
 /// Returns the value of an op's only field other than `op`.
-pub(crate) fn single_field<'j, 'a>(
+pub(crate) fn only_field_value<'j, 'a>(
     fields: &'j [Field<'a>],
     name: &'static str,
 ) -> Result<&'j Json<'a>, FieldError> {
     let [value] = field_values(fields, [name])?;
-    required(value, &FieldPath::Root, name)
+    require_field(value, &FieldPath::Root, name)
 }
 
 /// Parses the records of a batch, each with `read`.
@@ -44,18 +44,18 @@ pub(crate) fn parse_batch_field<T>(
     count_max: usize,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
-    batch(single_field(fields, name)?, name, count_max, read)
+    parse_batch_records(only_field_value(fields, name)?, name, count_max, read)
 }
 
 /// Parses the records of a batch from a value that has already been looked up.
-pub(crate) fn batch<T>(
+pub(crate) fn parse_batch_records<T>(
     json: &Json,
     name: &str,
     count_max: usize,
     read: impl Fn(&Json, &FieldPath) -> Result<T, FieldError>,
 ) -> Result<Vec<T>, FieldError> {
     let path = FieldPath::Root.field(name);
-    let values = list(json, &path)?;
+    let values = expect_list(json, &path)?;
     if values.len() > count_max {
         let reason = format!(
             "{} elements; this command accepts at most {count_max}, send the rest in another command",
@@ -67,7 +67,7 @@ pub(crate) fn batch<T>(
 }
 
 /// Parses the events of a line: each element of `events`, or the line itself as a single event.
-pub(crate) fn events<T>(
+pub(crate) fn parse_events<T>(
     json: &Json,
     fields: &[Field],
     count_max: usize,
@@ -79,7 +79,7 @@ pub(crate) fn events<T>(
     };
     ObjectFields::of(json, &root, &["op", "events"])?;
     let path = root.field("events");
-    let count = list(events, &path)?.len();
+    let count = expect_list(events, &path)?.len();
     if count > count_max {
         return Err(path.error(format!("{count} elements; a command accepts at most {count_max}")));
     }

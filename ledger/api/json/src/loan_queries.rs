@@ -5,7 +5,7 @@ use crate::loan_reply::{ComponentAmounts, LoanResponse};
 use crate::loans::{parse_reschedule, write_reschedule};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::responses::{MinorUnits, ToResponse as _, responses};
-use crate::terms::{ObjectFields, day};
+use crate::terms::{ObjectFields, parse_date};
 use crate::{FieldError, FieldPath, Json, id};
 use fen_book::Book;
 use fen_book::loan::order::{LoanId, Reschedule};
@@ -69,39 +69,39 @@ fn authorization_ids(book: &Book, loan_id: LoanId) -> Option<[String; 3]> {
     Some([loan.id.to_string(), loan.product_id.to_string(), loan.account_id.to_string()])
 }
 
-fn status_of<T>(result: &Result<T, LoanStatus>) -> String {
+fn status_name_of_result<T>(result: &Result<T, LoanStatus>) -> String {
     result.as_ref().err().copied().unwrap_or(LoanStatus::Created).name().to_owned()
 }
 
-fn date_field(name: &str, date: Option<Day>) -> String {
+fn format_optional_date_field(name: &str, date: Option<Day>) -> String {
     date.map(|date| format!(",\"{name}\":\"{date}\"")).unwrap_or_default()
 }
 
 impl ReportRequest for PayoffQuoteRequest {
-    const FORM: ReportParameters = ReportParameters::Query(&[QueryParameter::new(
+    const PARAMETERS: ReportParameters = ReportParameters::Query(&[QueryParameter::new(
         "on",
         "date",
         "The settlement date; defaults to the business date",
     )]);
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
         let fields = ObjectFields::of(&json, &FieldPath::Root, &["op", "loan_id", "on"])?;
-        Ok(Self { loan_id: fields.required("loan_id", id)?, on: fields.optional("on", day)? })
+        Ok(Self { loan_id: fields.required("loan_id", id)?, on: fields.optional("on", parse_date)? })
     }
 
     fn to_json_fields(&self) -> String {
-        format!(",\"loan_id\":\"{}\"{}", self.loan_id, date_field("on", self.on))
+        format!(",\"loan_id\":\"{}\"{}", self.loan_id, format_optional_date_field("on", self.on))
     }
 
-    fn ids(&self) -> Vec<String> {
+    fn requested_ids(&self) -> Vec<String> {
         vec![self.loan_id.to_string()]
     }
 }
 
 impl PayoffQuoteRequest {
     /// Computes the quote. Returns `None` if the book does not hold the loan.
-    pub fn evaluate(&self, book: &Book) -> Option<LoanQuoteResponse> {
+    pub fn compute_quote(&self, book: &Book) -> Option<LoanQuoteResponse> {
         let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
         let today = book.loans().business_date().and_then(|date| Day::from_number(date.get()));
         let result = book.loans().quote(self.loan_id, self.on, book.accounts());
@@ -111,7 +111,7 @@ impl PayoffQuoteRequest {
             product_id,
             account_id,
             on: self.on.or(today)?.to_string(),
-            status: status_of(&result),
+            status: status_name_of_result(&result),
             payoff: MinorUnits(quote.map_or(0, |quote| quote.payoff.get())),
             owed: quote.map(|quote| quote.owed).unwrap_or_default().to_response(),
             interest_paid_in_advance: MinorUnits(
@@ -123,7 +123,7 @@ impl PayoffQuoteRequest {
 }
 
 impl ReportRequest for ReschedulePreviewRequest {
-    const FORM: ReportParameters = ReportParameters::Query(&[
+    const PARAMETERS: ReportParameters = ReportParameters::Query(&[
         QueryParameter::new("effective_on", "date", "The effective date; defaults to the business date"),
         QueryParameter::new("from", "date", "The due date to move; requires `to`"),
         QueryParameter::new("to", "date", "Its new date"),
@@ -137,36 +137,39 @@ impl ReportRequest for ReschedulePreviewRequest {
         QueryParameter::new("reamortise", "bool", "Spreads the arrears over the remaining instalments"),
     ]);
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         let json = Json::Object(fields.to_vec());
         let common: &[&str] = &["op", "loan_id", "effective_on"];
         let known = [common, WriteOperation::Reschedule.spec().fields].concat();
         let fields = ObjectFields::of(&json, &FieldPath::Root, &known)?;
         Ok(Self {
             loan_id: fields.required("loan_id", id)?,
-            effective_on: fields.optional("effective_on", day)?,
+            effective_on: fields.optional("effective_on", parse_date)?,
             change: parse_reschedule(&fields)?,
         })
     }
 
     fn to_json_fields(&self) -> String {
-        let mut fields =
-            format!(",\"loan_id\":\"{}\"{}", self.loan_id, date_field("effective_on", self.effective_on));
+        let mut fields = format!(
+            ",\"loan_id\":\"{}\"{}",
+            self.loan_id,
+            format_optional_date_field("effective_on", self.effective_on)
+        );
         write_reschedule(&mut fields, &self.change);
         fields
     }
 
-    fn ids(&self) -> Vec<String> {
+    fn requested_ids(&self) -> Vec<String> {
         vec![self.loan_id.to_string()]
     }
 }
 
 impl ReschedulePreviewRequest {
     /// Computes the preview. Returns `None` if the book does not hold the loan.
-    pub fn evaluate(&self, book: &Book) -> Option<LoanPreviewResponse> {
+    pub fn compute_preview(&self, book: &Book) -> Option<LoanPreviewResponse> {
         let [id, product_id, account_id] = authorization_ids(book, self.loan_id)?;
         let result = book.preview_reschedule(self.loan_id, self.change, self.effective_on);
         let loan = result.as_ref().ok().map(LoanResponse::from);
-        Some(LoanPreviewResponse { id, product_id, account_id, status: status_of(&result), loan })
+        Some(LoanPreviewResponse { id, product_id, account_id, status: status_name_of_result(&result), loan })
     }
 }

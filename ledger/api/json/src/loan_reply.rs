@@ -20,13 +20,13 @@ macro_rules! put {
 }
 
 impl JsonResponse for Outcome<ProductStatus> {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         put!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status.name());
     }
 }
 
 impl JsonResponse for DayEndReply {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         let Outcome { timestamp, status } = self.outcome;
         put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"business_date\":");
         match Day::from_number(self.business_date.get()) {

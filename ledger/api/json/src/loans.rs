@@ -1,12 +1,13 @@
 //! Parses loan events from JSON and writes them to the change feed.
 //! A line is either a single event or has several in `events`.
 
-use crate::line::{Field, events};
+use crate::line::{Field, parse_events};
 use crate::terms::{
-    ObjectFields, PRODUCT_TERM_FIELDS, booking_date, day, parse_period, percent, specified_terms,
+    ObjectFields, PRODUCT_TERM_FIELDS, parse_booking_date, parse_date, parse_percent, parse_period,
+    specified_terms,
 };
 use crate::write::{append, write_date};
-use crate::{FieldError, FieldPath, Json, boolean, id, integer, parse_minor_units, text};
+use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_minor_units, parse_string};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
 use fen_book::loan::order::{DUE, Facts, LoanAction, LoanOrder, Opening, Reschedule};
@@ -28,13 +29,17 @@ pub struct LoanEventRequest {
 }
 
 /// Parses the events of a line. `op` must be one of [`LOAN_OPS`].
-pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEventRequest>, FieldError> {
+pub fn parse_loan_events(
+    op: &str,
+    json: &Json,
+    fields: &[Field],
+) -> Result<Vec<LoanEventRequest>, FieldError> {
     let op =
         WriteOperation::from_name(op).ok_or_else(|| FieldPath::Root.field("op").error(NOT_A_LOAN_EVENT))?;
     let has_terms = matches!(op, WriteOperation::OpenLine | WriteOperation::Disburse);
     let terms: &[&str] = if has_terms { &PRODUCT_TERM_FIELDS } else { &[] };
     let known = [&["op"], op.spec().area.common_fields(), op.spec().fields, terms].concat();
-    events(json, fields, EVENTS_MAX, |json, path| {
+    parse_events(json, fields, EVENTS_MAX, |json, path| {
         // An event has an `op` field only when it is the line itself.
         let known = if matches!(path, FieldPath::Root) { &known[..] } else { &known[1..] };
         parse_loan_event(op, &ObjectFields::of(json, path, known)?)
@@ -47,7 +52,7 @@ fn parse_loan_event(op: WriteOperation, fields: &ObjectFields) -> Result<LoanEve
     Ok(LoanEventRequest {
         id: fields.optional("id", id)?.unwrap_or_default(),
         loan_id: fields.optional("loan_id", id)?,
-        effective_on: fields.optional("effective_on", booking_date)?,
+        effective_on: fields.optional("effective_on", parse_booking_date)?,
         action: parse_action(op, fields)?,
     })
 }
@@ -75,9 +80,9 @@ fn parse_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAction,
         WriteOperation::Charge => LoanAction::Charge {
             kind: fields.required("kind", parse_charge_kind)?,
             amount,
-            due_on: match fields.optional("due_on", day)? {
+            due_on: match fields.optional("due_on", parse_date)? {
                 Some(due_on) => business_date(due_on),
-                None => fields.optional("effective_on", day)?.map(business_date).unwrap_or_default(),
+                None => fields.optional("effective_on", parse_date)?.map(business_date).unwrap_or_default(),
             },
         },
         WriteOperation::Waive => LoanAction::Waive {
@@ -128,40 +133,42 @@ fn parse_loan_opening(
         terms: specified_terms(fields, None)?,
         facts: Facts {
             decision: fields.optional("decision", id)?.unwrap_or_default(),
-            model_version: fields.optional("model_version", integer)?.unwrap_or_default(),
-            score: fields.optional("score", integer)?.unwrap_or_default(),
-            region: fields.optional("region", integer)?.unwrap_or_default(),
-            is_first_time_borrower: fields.optional("first_time_borrower", boolean)?.unwrap_or_default(),
+            model_version: fields.optional("model_version", parse_integer)?.unwrap_or_default(),
+            score: fields.optional("score", parse_integer)?.unwrap_or_default(),
+            region: fields.optional("region", parse_integer)?.unwrap_or_default(),
+            is_first_time_borrower: fields
+                .optional("first_time_borrower", parse_boolean)?
+                .unwrap_or_default(),
             collateral: fields.optional("collateral", id)?.unwrap_or_default(),
         },
     })
 }
 
 pub(crate) fn parse_reschedule(fields: &ObjectFields) -> Result<Reschedule, FieldError> {
-    let shift = match (fields.optional("from", day)?, fields.optional("to", day)?) {
+    let shift = match (fields.optional("from", parse_date)?, fields.optional("to", parse_date)?) {
         (Some(from), Some(to)) => Some((business_date(from), business_date(to))),
         (None, None) => None,
-        (Some(from), None) => Some((business_date(from), business_date(fields.required("to", day)?))),
-        (None, Some(to)) => Some((business_date(fields.required("from", day)?), business_date(to))),
+        (Some(from), None) => Some((business_date(from), business_date(fields.required("to", parse_date)?))),
+        (None, Some(to)) => Some((business_date(fields.required("from", parse_date)?), business_date(to))),
     };
     Ok(Reschedule {
         shift,
-        rate: fields.optional("rate", percent)?,
-        periods: fields.optional("periods", integer)?,
-        first_due_on: fields.optional("first_due_on", day)?.map(business_date),
+        rate: fields.optional("rate", parse_percent)?,
+        periods: fields.optional("periods", parse_integer)?,
+        first_due_on: fields.optional("first_due_on", parse_date)?.map(business_date),
         period: fields.optional("period", parse_period)?,
-        is_reamortisation: fields.optional("reamortise", boolean)?.unwrap_or_default(),
+        is_reamortisation: fields.optional("reamortise", parse_boolean)?.unwrap_or_default(),
     })
 }
 
 /// Parses how an advance repayment is allocated.
 pub fn parse_advance_allocation(json: &Json, path: &FieldPath) -> Result<InAdvance, FieldError> {
-    InAdvance::from_name(text(json, path)?)
+    InAdvance::from_name(parse_string(json, path)?)
         .ok_or_else(|| path.error("must be one of next_instalments, last_instalments, spread"))
 }
 
 fn parse_charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldError> {
-    match text(json, path)? {
+    match parse_string(json, path)? {
         "fee" => Ok(ChargeKind::Fee),
         "penalty" => Ok(ChargeKind::Penalty),
         _ => Err(path.error("must be fee or penalty")),
@@ -169,7 +176,7 @@ fn parse_charge_kind(json: &Json, path: &FieldPath) -> Result<ChargeKind, FieldE
 }
 
 fn parse_debt_kind(json: &Json, path: &FieldPath) -> Result<WaivedDebtKind, FieldError> {
-    let name = text(json, path)?;
+    let name = parse_string(json, path)?;
     let kind = WaivedDebtKind::ALL.into_iter().find(|kind| kind.name() == name);
     kind.ok_or_else(|| path.error("must be interest or principal"))
 }
@@ -262,11 +269,12 @@ pub(crate) fn write_reschedule(out: &mut String, change: &Reschedule) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{object, parse};
+    use crate::{expect_object, parse};
 
-    fn read(op: &str, text: &str) -> Result<Vec<LoanEventRequest>, String> {
+    fn parse_test_events(op: &str, text: &str) -> Result<Vec<LoanEventRequest>, String> {
         let json = parse(text).unwrap();
-        loan_events(op, &json, object(&json, &FieldPath::Root).unwrap()).map_err(|error| error.field)
+        parse_loan_events(op, &json, expect_object(&json, &FieldPath::Root).unwrap())
+            .map_err(|error| error.field)
     }
 
     #[test]
@@ -274,11 +282,14 @@ mod tests {
         let flat =
             r#"{"op":"repay","id":"7","loan_id":1,"account_id":2,"amount":"50","effective_on":"2026-03-02"}"#;
         let batched = r#"{"op":"repay","events":[{"id":7,"loan_id":1,"account_id":2,"amount":50,"effective_on":"2026-03-02"}]}"#;
-        assert_eq!(read("repay", flat).unwrap(), read("repay", batched).unwrap());
-        assert_eq!(read("repay", &flat.replace("amount", "amont")), Err("amont".into()));
-        assert_eq!(read("repay", &batched.replace("amount", "amont")), Err("events[0].amont".into()));
-        assert_eq!(read("repay", &batched.replace("]}", "],\"id\":1}")), Err("id".into()));
-        assert_eq!(read("repay", &flat.replace("03-02", "02-30")), Err("effective_on".into()));
+        assert_eq!(parse_test_events("repay", flat).unwrap(), parse_test_events("repay", batched).unwrap());
+        assert_eq!(parse_test_events("repay", &flat.replace("amount", "amont")), Err("amont".into()));
+        assert_eq!(
+            parse_test_events("repay", &batched.replace("amount", "amont")),
+            Err("events[0].amont".into())
+        );
+        assert_eq!(parse_test_events("repay", &batched.replace("]}", "],\"id\":1}")), Err("id".into()));
+        assert_eq!(parse_test_events("repay", &flat.replace("03-02", "02-30")), Err("effective_on".into()));
     }
 
     #[test]
@@ -296,11 +307,15 @@ mod tests {
             };
             let line =
                 format!(r#"{{"op":"{op}","id":1,"loan_id":2,"effective_on":"2026-03-02"{extra_fields}}}"#);
-            assert!(read(op, &line).is_ok(), "{op}");
-            assert_eq!(read(op, &line.replace("loan_id", "lone_id")), Err("lone_id".into()), "{op}");
+            assert!(parse_test_events(op, &line).is_ok(), "{op}");
+            assert_eq!(
+                parse_test_events(op, &line.replace("loan_id", "lone_id")),
+                Err("lone_id".into()),
+                "{op}"
+            );
         }
-        assert_eq!(read("settle", r#"{"id":1,"loan_id":2}"#), Err("amount".into()));
-        assert_eq!(read("charge", r#"{"kind":"tax"}"#), Err("kind".into()));
-        assert_eq!(read("reschedule", r#"{"from":"2026-04-01"}"#), Err("to".into()));
+        assert_eq!(parse_test_events("settle", r#"{"id":1,"loan_id":2}"#), Err("amount".into()));
+        assert_eq!(parse_test_events("charge", r#"{"kind":"tax"}"#), Err("kind".into()));
+        assert_eq!(parse_test_events("reschedule", r#"{"from":"2026-04-01"}"#), Err("to".into()));
     }
 }

@@ -69,7 +69,7 @@ pub fn parse_request(text: &str) -> Result<Json<'_>, SyntaxError> {
 
 fn parse_document(mut cursor: TextCursor<'_>) -> Result<Json<'_>, SyntaxError> {
     cursor.skip_whitespace();
-    let value = cursor.value(0)?;
+    let value = cursor.parse_value(0)?;
     cursor.skip_whitespace();
     if cursor.offset < cursor.text.len() {
         return Err(cursor.syntax_error("trailing characters after the value"));
@@ -101,7 +101,7 @@ impl<'a> TextCursor<'a> {
     }
 
     /// Consumes `byte` if it is next.
-    fn consume(&mut self, byte: u8) -> bool {
+    fn consume_if_next(&mut self, byte: u8) -> bool {
         let found = self.peek() == Some(byte);
         if found {
             self.offset += 1;
@@ -109,7 +109,7 @@ impl<'a> TextCursor<'a> {
         found
     }
 
-    fn value(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
+    fn parse_value(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
         if depth > JSON_DEPTH_MAX {
             return Err(self.syntax_error("nested too deeply"));
         }
@@ -119,13 +119,13 @@ impl<'a> TextCursor<'a> {
         self.values_left -= 1;
         match self.peek() {
             None => Err(self.syntax_error("unexpected end of input, expected a value")),
-            Some(b'{') => self.object(depth),
-            Some(b'[') => self.list(depth),
-            Some(b'"') => Ok(Json::Text(self.string()?)),
-            Some(b'-' | b'0'..=b'9') => self.number(),
-            Some(b't') => self.literal("true", Json::Boolean(true)),
-            Some(b'f') => self.literal("false", Json::Boolean(false)),
-            Some(b'n') => self.literal("null", Json::Null),
+            Some(b'{') => self.parse_object(depth),
+            Some(b'[') => self.parse_list(depth),
+            Some(b'"') => Ok(Json::Text(self.parse_string()?)),
+            Some(b'-' | b'0'..=b'9') => self.parse_number(),
+            Some(b't') => self.parse_keyword("true", Json::Boolean(true)),
+            Some(b'f') => self.parse_keyword("false", Json::Boolean(false)),
+            Some(b'n') => self.parse_keyword("null", Json::Null),
             Some(_) => Err(self.syntax_error(self.common_mistake_hint().unwrap_or("expected a value"))),
         }
     }
@@ -154,7 +154,7 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    fn literal(&mut self, keyword: &str, value: Json<'a>) -> Result<Json<'a>, SyntaxError> {
+    fn parse_keyword(&mut self, keyword: &str, value: Json<'a>) -> Result<Json<'a>, SyntaxError> {
         if self.text[self.offset..].starts_with(keyword) {
             self.offset += keyword.len();
             Ok(value)
@@ -163,11 +163,11 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    fn object(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
+    fn parse_object(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
         self.offset += 1;
         let mut fields = Vec::new();
         self.skip_whitespace();
-        if self.consume(b'}') {
+        if self.consume_if_next(b'}') {
             return Ok(Json::Object(fields));
         }
         loop {
@@ -181,28 +181,28 @@ impl<'a> TextCursor<'a> {
                 };
                 return Err(self.syntax_error(message.unwrap_or("expected a field name in double quotes")));
             }
-            let name = self.string()?;
+            let name = self.parse_string()?;
             self.skip_whitespace();
-            if !self.consume(b':') {
+            if !self.consume_if_next(b':') {
                 return Err(self.syntax_error("expected a colon after the field name"));
             }
             self.skip_whitespace();
-            fields.push((name, self.value(depth + 1)?));
+            fields.push((name, self.parse_value(depth + 1)?));
             self.skip_whitespace();
-            if self.consume(b'}') {
+            if self.consume_if_next(b'}') {
                 return Ok(Json::Object(fields));
             }
-            if !self.consume(b',') {
+            if !self.consume_if_next(b',') {
                 return Err(self.syntax_error("expected a comma or } after the field"));
             }
         }
     }
 
-    fn list(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
+    fn parse_list(&mut self, depth: usize) -> Result<Json<'a>, SyntaxError> {
         self.offset += 1;
         let mut values = Vec::new();
         self.skip_whitespace();
-        if self.consume(b']') {
+        if self.consume_if_next(b']') {
             return Ok(Json::List(values));
         }
         loop {
@@ -213,41 +213,41 @@ impl<'a> TextCursor<'a> {
             if values.len() == self.list_max {
                 return Err(self.syntax_error("the list is too long: a command accepts at most 8189 events"));
             }
-            values.push(self.value(depth + 1)?);
+            values.push(self.parse_value(depth + 1)?);
             self.skip_whitespace();
-            if self.consume(b']') {
+            if self.consume_if_next(b']') {
                 return Ok(Json::List(values));
             }
-            if !self.consume(b',') {
+            if !self.consume_if_next(b',') {
                 return Err(self.syntax_error("expected a comma or ] after the value"));
             }
         }
     }
 
     /// Checks only the syntax of a number. Each field checks its own range.
-    fn number(&mut self) -> Result<Json<'a>, SyntaxError> {
+    fn parse_number(&mut self) -> Result<Json<'a>, SyntaxError> {
         let start = self.offset;
-        self.consume(b'-');
-        if self.consume(b'0') {
+        self.consume_if_next(b'-');
+        if self.consume_if_next(b'0') {
             if matches!(self.peek(), Some(b'0'..=b'9')) {
                 return Err(self.syntax_error("a number must not have a leading zero"));
             }
         } else {
-            self.digits()?;
+            self.skip_required_digits()?;
         }
-        if self.consume(b'.') {
-            self.digits()?;
+        if self.consume_if_next(b'.') {
+            self.skip_required_digits()?;
         }
-        if self.consume(b'e') || self.consume(b'E') {
-            if !self.consume(b'+') {
-                self.consume(b'-');
+        if self.consume_if_next(b'e') || self.consume_if_next(b'E') {
+            if !self.consume_if_next(b'+') {
+                self.consume_if_next(b'-');
             }
-            self.digits()?;
+            self.skip_required_digits()?;
         }
         Ok(Json::Number(&self.text[start..self.offset]))
     }
 
-    fn digits(&mut self) -> Result<(), SyntaxError> {
+    fn skip_required_digits(&mut self) -> Result<(), SyntaxError> {
         let start = self.offset;
         while matches!(self.peek(), Some(b'0'..=b'9')) {
             self.offset += 1;
@@ -256,7 +256,7 @@ impl<'a> TextCursor<'a> {
     }
 
     /// Parses a string, copying it only if it contains escapes.
-    fn string(&mut self) -> Result<Cow<'a, str>, SyntaxError> {
+    fn parse_string(&mut self) -> Result<Cow<'a, str>, SyntaxError> {
         self.offset += 1;
         let start = self.offset;
         loop {
@@ -290,7 +290,7 @@ impl<'a> TextCursor<'a> {
                 Some(b'\\') => {
                     text.push_str(&self.text[copied..self.offset]);
                     self.offset += 1;
-                    text.push(self.escape()?);
+                    text.push(self.parse_escape_sequence()?);
                     copied = self.offset;
                 }
                 Some(0..=31) => {
@@ -302,7 +302,7 @@ impl<'a> TextCursor<'a> {
     }
 
     /// Parses the escape sequence after a backslash.
-    fn escape(&mut self) -> Result<char, SyntaxError> {
+    fn parse_escape_sequence(&mut self) -> Result<char, SyntaxError> {
         let Some(byte) = self.peek() else { return Err(self.syntax_error("unterminated string")) };
         let unescaped = match byte {
             b'"' => '"',
@@ -326,7 +326,7 @@ impl<'a> TextCursor<'a> {
         if !(0xd800..0xe000).contains(&high) {
             return char::from_u32(high).ok_or_else(|| self.syntax_error("invalid Unicode code point"));
         }
-        if high >= 0xdc00 || !self.consume(b'\\') || self.peek() != Some(b'u') {
+        if high >= 0xdc00 || !self.consume_if_next(b'\\') || self.peek() != Some(b'u') {
             return Err(self.syntax_error("unpaired surrogate"));
         }
         let low = self.hex_code_unit()?;

@@ -1,7 +1,7 @@
 //! A product's pricing rules in JSON: `floating`, `repricing` and `amortise_disbursement_fee`.
 
-use crate::terms::{ObjectFields, day, percent};
-use crate::{FieldError, FieldPath, Json, boolean};
+use crate::terms::{ObjectFields, parse_date, parse_percent};
+use crate::{FieldError, FieldPath, Json, parse_boolean};
 use fen_book::loan::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use fen_terms::Rate;
 use serde_json::{Value, json};
@@ -11,28 +11,34 @@ pub(crate) fn parse_pricing(fields: &ObjectFields) -> Result<ProductPricingRules
     Ok(ProductPricingRules {
         floating: fields.optional("floating", parse_floating_rate)?,
         repricing: fields.optional("repricing", parse_repricing)?,
-        amortises_fee: fields.optional("amortise_disbursement_fee", boolean)?.unwrap_or_default(),
+        amortises_fee: fields.optional("amortise_disbursement_fee", parse_boolean)?.unwrap_or_default(),
     })
 }
 
 fn parse_floating_rate(json: &Json, path: &FieldPath) -> Result<FloatingRate, FieldError> {
     let fields = ObjectFields::of(json, path, &["reference", "from", "margin"])?;
     Ok(FloatingRate {
-        reference: fields.required("reference", percent)?,
-        from: fields.required("from", day)?,
-        margin: fields.optional("margin", percent)?,
+        reference: fields.required("reference", parse_percent)?,
+        from: fields.required("from", parse_date)?,
+        margin: fields.optional("margin", parse_percent)?,
     })
 }
 
 fn parse_repricing(json: &Json, path: &FieldPath) -> Result<Repricing, FieldError> {
     let fields = ObjectFields::of(json, path, &["annual_rate", "daily_rate", "from"])?;
-    let rate = match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
-        (Some(annual), None) => Rate::annual(annual),
-        (None, Some(daily)) => Rate::daily(daily),
-        (Some(_), Some(_)) => return Err(fields.path_of("daily_rate").error("conflicts with annual_rate")),
-        (None, None) => return Err(fields.path_of("annual_rate").error("is required without daily_rate")),
-    };
-    Ok(Repricing { rate, from: fields.required("from", day)? })
+    let rate =
+        match (fields.optional("annual_rate", parse_percent)?, fields.optional("daily_rate", parse_percent)?)
+        {
+            (Some(annual), None) => Rate::annual(annual),
+            (None, Some(daily)) => Rate::daily(daily),
+            (Some(_), Some(_)) => {
+                return Err(fields.path_of("daily_rate").error("conflicts with annual_rate"));
+            }
+            (None, None) => {
+                return Err(fields.path_of("annual_rate").error("is required without daily_rate"));
+            }
+        };
+    Ok(Repricing { rate, from: fields.required("from", parse_date)? })
 }
 
 /// Returns the pricing rules under their names in `put_product`. An unset rule is `None`.

@@ -61,8 +61,8 @@ pub struct ProductResponse {
 
 impl ProductResponse {
     /// Returns the fields of the response.
-    pub fn fields(&self) -> Value {
-        let terms = terms(&self.product);
+    pub fn to_json_object(&self) -> Value {
+        let terms = list_product_terms(&self.product);
         let names = |source: TermSource| -> Vec<&str> {
             terms.iter().filter(|term| term.source == source).map(|term| term.name).collect()
         };
@@ -75,21 +75,22 @@ impl ProductResponse {
 }
 
 impl JsonResponse for ProductResponse {
-    fn write(&self, out: &mut String) {
-        out.push_str(&self.fields().to_string());
+    fn append_json(&self, out: &mut String) {
+        out.push_str(&self.to_json_object().to_string());
     }
 }
 
 /// Returns the `put_product` fields that recreate the product.
 pub fn put_product_fields(product: &Product) -> Map<String, Value> {
     let identity = [("id", json!(product.id.to_string())), ("ledger", json!(product.ledger.get()))];
-    let product_terms = terms(product).into_iter().filter(|term| term.source != TermSource::Loan);
+    let product_terms =
+        list_product_terms(product).into_iter().filter(|term| term.source != TermSource::Loan);
     let product_terms = product_terms.filter_map(|term| Some((term.name, term.value?)));
     identity.into_iter().chain(product_terms).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 /// Returns all terms of a product, except those that are unspecified and have no default.
-pub fn terms(product: &Product) -> Vec<ProductTerm> {
+pub fn list_product_terms(product: &Product) -> Vec<ProductTerm> {
     let default_product = Product {
         id: product.id,
         ledger: product.ledger,
@@ -162,7 +163,7 @@ fn product_rule_fields(product: &Product) -> Vec<(&'static str, Option<Value>)> 
         ("rate_min", product.rate.min.map(percent_json)),
         ("rate_max", product.rate.max.map(percent_json)),
         ("rate_per", product.rate_per.map(|basis| json!(rate_period_name(basis)))),
-        ("allocation", Some(allocation_json(&product.allocation))),
+        ("allocation", Some(repayment_order_json(&product.allocation))),
         ("in_advance", Some(json!(product.in_advance.name()))),
         ("prepayment", Some(json!(product.prepayment.name()))),
         ("interest_on", Some(json!(product.interest_on.name()))),
@@ -216,7 +217,7 @@ fn third_party_rules(product: &Product) -> [(&'static str, Option<Value>); 3] {
         .map(|funder| json!({"id": funder.id.to_string(), "share": percent_json(funder.share)}))
         .collect();
     let subsidy = product.subsidy.map(|subsidy| {
-        object_of_present([
+        object_without_absent_fields([
             ("party", Some(json!(subsidy.party.to_string()))),
             ("points", Some(percent_json(subsidy.points))),
             ("share_max", Some(percent_json(subsidy.share_max))),
@@ -224,7 +225,7 @@ fn third_party_rules(product: &Product) -> [(&'static str, Option<Value>); 3] {
         ])
     });
     let compensation = product.compensation.map(|compensation| {
-        object_of_present([
+        object_without_absent_fields([
             ("party", Some(json!(compensation.party.to_string()))),
             ("share", Some(percent_json(compensation.share))),
             ("per_loan", compensation.loan_max.map(minor_units_json)),
@@ -243,7 +244,7 @@ fn watch_period_json(watch: Watch) -> Value {
 
 fn limits_json(limits: &Limits) -> Option<Value> {
     let regions = (!limits.regions.is_empty()).then(|| json!(limits.regions));
-    let fields = object_of_present([
+    let fields = object_without_absent_fields([
         ("borrowers", limits.borrowers.map(Value::from)),
         ("exposure", limits.exposure.map(minor_units_json)),
         ("exposure_per_borrower", limits.exposure_per_borrower.map(minor_units_json)),
@@ -267,7 +268,7 @@ fn fees_json(fees: &Fees) -> Option<Value> {
         ("instalment", fees.instalment.map(rule)),
         ("late", late),
     ];
-    (*fees != Fees::default()).then(|| object_of_present(fields))
+    (*fees != Fees::default()).then(|| object_without_absent_fields(fields))
 }
 
 fn holidays_json(table: &Holidays) -> Value {
@@ -277,13 +278,13 @@ fn holidays_json(table: &Holidays) -> Value {
         "working_days": days(&table.working_days)})
 }
 
-fn allocation_json(allocation: &Allocation) -> Value {
+fn repayment_order_json(allocation: &Allocation) -> Value {
     let order: Vec<&str> = allocation.order().iter().map(|target| target.name()).collect();
     json!({"order": order, "direction": allocation.direction.name()})
 }
 
 fn rounding_json(rounding: Rounding) -> Value {
-    object_of_present([
+    object_without_absent_fields([
         ("mode", Some(json!(rounding.mode.name()))),
         ("to", Some(json!(rounding.to.get().to_string()))),
         ("instalment_to", rounding.instalment_to.map(|unit| json!(unit.get().to_string()))),
@@ -299,7 +300,7 @@ fn minor_units_json(money: Money) -> Value {
 }
 
 /// Builds an object from the fields that have a value.
-fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
+fn object_without_absent_fields<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
     let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Value::Object(fields.collect())
 }
@@ -308,12 +309,12 @@ fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Valu
 mod tests {
     use super::*;
 
-    fn read(fields: &Value) -> Product {
+    fn parse_test_product(fields: &Value) -> Product {
         parse_product(fields).expect("the fields are a valid put_product command")
     }
 
-    fn value_and_source(product: &Product, name: &str) -> Option<(Option<Value>, TermSource)> {
-        let term = terms(product).into_iter().find(|term| term.name == name)?;
+    fn term_value_and_source(product: &Product, name: &str) -> Option<(Option<Value>, TermSource)> {
+        let term = list_product_terms(product).into_iter().find(|term| term.name == name)?;
         Some((term.value, term.source))
     }
 
@@ -335,31 +336,34 @@ mod tests {
                 "subsidy": {"party": "3", "points": "1", "share_max": "50", "per_borrower": "300000"},
                 "compensation": {"party": "2", "share": "80"}}),
         ] {
-            let product = read(&fields);
-            assert_eq!(read(&Value::Object(put_product_fields(&product))), product, "{fields}");
+            let product = parse_test_product(&fields);
+            assert_eq!(parse_test_product(&Value::Object(put_product_fields(&product))), product, "{fields}");
         }
     }
 
     #[test]
     fn each_term_reports_its_source() {
-        let product = read(&json!({"id": "200", "ledger": 156, "day_count": "act/360"}));
+        let product = parse_test_product(&json!({"id": "200", "ledger": 156, "day_count": "act/360"}));
         assert_eq!(
-            value_and_source(&product, "day_count"),
+            term_value_and_source(&product, "day_count"),
             Some((Some(json!("act/360")), TermSource::Product))
         );
         assert_eq!(
-            value_and_source(&product, "interest"),
+            term_value_and_source(&product, "interest"),
             Some((Some(json!("declining")), TermSource::Loan))
         );
-        assert_eq!(value_and_source(&product, "annual_rate"), Some((Some(json!("0")), TermSource::Loan)));
-        assert_eq!(value_and_source(&product, "periods"), Some((None, TermSource::Loan)));
         assert_eq!(
-            value_and_source(&product, "penalty_multiple"),
+            term_value_and_source(&product, "annual_rate"),
+            Some((Some(json!("0")), TermSource::Loan))
+        );
+        assert_eq!(term_value_and_source(&product, "periods"), Some((None, TermSource::Loan)));
+        assert_eq!(
+            term_value_and_source(&product, "penalty_multiple"),
             Some((Some(json!("1.5")), TermSource::Default))
         );
-        assert_eq!(value_and_source(&product, "draws_max"), None, "no limit is set");
+        assert_eq!(term_value_and_source(&product, "draws_max"), None, "no limit is set");
         let mut response = String::new();
-        ProductResponse { product, version: 2 }.write(&mut response);
+        ProductResponse { product, version: 2 }.append_json(&mut response);
         let response: Value = serde_json::from_str(&response).unwrap();
         assert_eq!((&response["id"], &response["product_version"]), (&json!("200"), &json!(2)));
         assert!(response["defaults"].as_array().unwrap().contains(&json!("penalty_multiple")), "{response}");

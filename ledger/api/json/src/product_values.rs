@@ -1,7 +1,7 @@
 //! Reads products from values that another parser has produced, such as the contents of a TOML file.
 
 use crate::agreements::deposit_products;
-use crate::products::products;
+use crate::products::parse_products;
 use crate::{FieldError, FieldPath, Json};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::Product;
@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// Reads a loan product from the fields of `put_product`.
 pub fn read_product(fields: &Value) -> Result<Product, FieldError> {
-    read_single_product(fields, |json| products(json, &[]))
+    read_single_product(fields, |json| parse_products(json, &[]))
 }
 
 /// Reads a deposit product from the fields of `put_deposit_product`.

@@ -2,11 +2,12 @@
 
 use super::loans::parse_advance_allocation;
 use crate::fields::parse_each;
-use crate::line::{Field, events};
+use crate::line::{Field, parse_events};
 use crate::terms::{
-    ObjectFields, PRODUCT_TERM_FIELDS, choices, day, parse_days, parse_minor_units, percent, specified_terms,
+    ObjectFields, PRODUCT_TERM_FIELDS, choices, parse_date, parse_days, parse_minor_units, parse_percent,
+    specified_terms,
 };
-use crate::{FieldError, FieldPath, Json, boolean, id, integer, text};
+use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_string};
 use fen_book::LedgerCode;
 use fen_book::loan::allocation::{Allocation, Direction, TARGETS, Target};
 use fen_book::loan::classes::{Class, Classes, Watch};
@@ -20,7 +21,7 @@ use fen_terms::{Currency, Percent, RateBasis};
 use std::sync::Arc;
 
 /// The fields of a product other than its terms.
-const RULE_FIELDS: [&str; 37] = [
+const PRODUCT_NON_TERM_FIELDS: [&str; 37] = [
     "op",
     "id",
     "ledger",
@@ -64,14 +65,14 @@ const RULE_FIELDS: [&str; 37] = [
 pub(crate) const DEFAULT_PENALTY_MULTIPLE: Option<Percent> = Percent::new(3, 2);
 
 /// Parses the products of a line: each element of `events`, or the line itself as a single product.
-pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldError> {
-    events(json, fields, usize::MAX, product)
+pub fn parse_products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldError> {
+    parse_events(json, fields, usize::MAX, parse_loan_product)
 }
 
-fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
-    let known: Vec<&str> = RULE_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
+fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
+    let known: Vec<&str> = PRODUCT_NON_TERM_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect();
     let fields = ObjectFields::of(json, path, &known)?;
-    let ledger = fields.optional("ledger", integer)?.unwrap_or_default();
+    let ledger = fields.optional("ledger", parse_integer)?.unwrap_or_default();
     let currency = Currency::from_number(ledger);
     let band = |min: &str, max: &str| {
         Ok(Band { min: parse_amount(&fields, min, currency)?, max: parse_amount(&fields, max, currency)? })
@@ -82,10 +83,13 @@ fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
         terms: specified_terms(&fields, currency)?,
         amount: band("amount_min", "amount_max")?,
         periods: Band {
-            min: fields.optional("periods_min", integer)?,
-            max: fields.optional("periods_max", integer)?,
+            min: fields.optional("periods_min", parse_integer)?,
+            max: fields.optional("periods_max", parse_integer)?,
         },
-        rate: Band { min: fields.optional("rate_min", percent)?, max: fields.optional("rate_max", percent)? },
+        rate: Band {
+            min: fields.optional("rate_min", parse_percent)?,
+            max: fields.optional("rate_max", parse_percent)?,
+        },
         rate_per: fields.optional("rate_per", read_rate_per)?,
         allocation: fields.optional("allocation", parse_allocation)?.unwrap_or_default(),
         in_advance: fields.optional("in_advance", parse_advance_allocation)?.unwrap_or_default(),
@@ -94,21 +98,21 @@ fn product(json: &Json, path: &FieldPath) -> Result<Product, FieldError> {
         settlement_day: parse_settlement_day(&fields)?,
         down_payment_from: fields.optional("down_payment_from", parse_down_payment_from)?.unwrap_or_default(),
         penalty_multiple: fields
-            .optional("penalty_multiple", percent)?
+            .optional("penalty_multiple", parse_percent)?
             .map_or(DEFAULT_PENALTY_MULTIPLE, Some),
-        collects: fields.optional("auto_debit", boolean)?.unwrap_or_default(),
-        collects_in_full: !fields.optional("partial_collection", boolean)?.unwrap_or(true),
+        collects: fields.optional("auto_debit", parse_boolean)?.unwrap_or_default(),
+        collects_in_full: !fields.optional("partial_collection", parse_boolean)?.unwrap_or(true),
         classes: parse_classification_rules(&fields)?,
         limits: fields
             .optional("limits", |json, path| parse_limits(json, path, currency))?
             .unwrap_or_default(),
         funders: fields.optional("funders", parse_funders)?.unwrap_or_default(),
-        is_stopped: fields.optional("stopped", boolean)?.unwrap_or_default(),
+        is_stopped: fields.optional("stopped", parse_boolean)?.unwrap_or_default(),
         fees: fields.optional("fees", |json, path| parse_fees(json, path, currency))?.unwrap_or_default(),
         holidays: fields.optional("holidays", parse_holidays)?.map(Arc::new),
-        draws_max: fields.optional("draws_max", integer)?,
+        draws_max: fields.optional("draws_max", parse_integer)?,
         line: fields.optional("line", parse_line_kind)?.unwrap_or_default(),
-        write_off_days: fields.optional("write_off_after_days", integer)?,
+        write_off_days: fields.optional("write_off_after_days", parse_integer)?,
         subsidy: fields.optional("subsidy", |json, path| parse_interest_subsidy(json, path, currency))?,
         compensation: fields
             .optional("compensation", |json, path| parse_loss_compensation(json, path, currency))?,
@@ -124,17 +128,17 @@ fn parse_watch_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError
     let fields = ObjectFields::of(json, path, &["months", "class", "stage"])?;
     let defaults = Watch::default();
     let class = |json: &Json, path: &FieldPath| {
-        let name = text(json, path)?;
+        let name = parse_string(json, path)?;
         let class = Class::ALL.into_iter().find(|class| class.name() == name);
         class.ok_or_else(|| path.error(format!("must be one of {}", Class::ALL.map(Class::name).join(", "))))
     };
     let stage = |json: &Json, path: &FieldPath| {
-        let stage: u16 = integer(json, path)?;
+        let stage: u16 = parse_integer(json, path)?;
         let stage = u8::try_from(stage).ok().filter(|stage| (1..=3).contains(stage));
         stage.ok_or_else(|| path.error("must be 1, 2 or 3"))
     };
     Ok(Watch {
-        months: fields.optional("months", integer)?.unwrap_or(defaults.months),
+        months: fields.optional("months", parse_integer)?.unwrap_or(defaults.months),
         class: fields.optional("class", class)?.unwrap_or(defaults.class),
         stage: fields.optional("stage", stage)?.unwrap_or(defaults.stage),
     })
@@ -142,10 +146,11 @@ fn parse_watch_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError
 
 /// Parses the day up to which interest accrues on a loan that is settled early.
 fn parse_settlement_day(fields: &ObjectFields) -> Result<SettlementDay, FieldError> {
-    let accrues_interest = fields.optional("settlement_day_bears_interest", boolean)?.unwrap_or_default();
+    let accrues_interest =
+        fields.optional("settlement_day_bears_interest", parse_boolean)?.unwrap_or_default();
     let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
     let accrues_until =
-        fields.optional("settlement_bears_interest_to", |json, path| match text(json, path)? {
+        fields.optional("settlement_bears_interest_to", |json, path| match parse_string(json, path)? {
             "settlement_day" => Ok(same_day_rule),
             "next_due_day" => Ok(SettlementDay::BearsToNextDueDay),
             _ => Err(path.error("must be settlement_day or next_due_day")),
@@ -163,13 +168,14 @@ pub const fn rate_period_name(basis: RateBasis) -> &'static str {
 
 /// Parses the period that `rate_min` and `rate_max` refer to.
 fn read_rate_per(json: &Json, path: &FieldPath) -> Result<RateBasis, FieldError> {
-    let name = text(json, path)?;
+    let name = parse_string(json, path)?;
     let known = RateBasis::ALL.iter().copied().find(|basis| rate_period_name(*basis) == name);
     known.ok_or_else(|| path.error("must be year or day"))
 }
 
 fn parse_down_payment_from(json: &Json, path: &FieldPath) -> Result<DownPaymentFrom, FieldError> {
-    DownPaymentFrom::from_name(text(json, path)?).ok_or_else(|| path.error("must be repayment or draw"))
+    DownPaymentFrom::from_name(parse_string(json, path)?)
+        .ok_or_else(|| path.error("must be repayment or draw"))
 }
 
 /// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
@@ -183,7 +189,7 @@ fn parse_fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Resu
         instalment: fields.optional("instalment", simple_fee)?,
         late: fields.optional("late", |json, path| {
             let fields = ObjectFields::of(json, path, &["amount", "percent", "after_days"])?;
-            let after_days = fields.optional("after_days", integer)?.unwrap_or(1);
+            let after_days = fields.optional("after_days", parse_integer)?.unwrap_or(1);
             Ok(LateFee { rule: parse_fee_rule(&fields, currency)?, after_days })
         })?,
     })
@@ -192,14 +198,14 @@ fn parse_fees(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Resu
 fn parse_fee_rule(fields: &ObjectFields, currency: Option<Currency>) -> Result<FeeRule, FieldError> {
     Ok(FeeRule {
         amount: parse_amount(fields, "amount", currency)?.unwrap_or_default(),
-        percent: fields.optional("percent", percent)?.unwrap_or(Percent::ZERO),
+        percent: fields.optional("percent", parse_percent)?.unwrap_or(Percent::ZERO),
     })
 }
 
 fn parse_holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError> {
     let fields = ObjectFields::of(json, path, &["roll", "weekend", "days", "working_days"])?;
     let weekday = |json: &Json, path: &FieldPath| {
-        let name = text(json, path)?;
+        let name = parse_string(json, path)?;
         let known = WEEKDAYS.iter().find(|(_, known)| *known == name);
         known.map(|(day, _)| *day).ok_or_else(|| path.error("must be a day of the week, such as sunday"))
     };
@@ -214,7 +220,8 @@ fn parse_holidays(json: &Json, path: &FieldPath) -> Result<Holidays, FieldError>
 }
 
 fn parse_line_kind(json: &Json, path: &FieldPath) -> Result<LineKind, FieldError> {
-    LineKind::from_name(text(json, path)?).ok_or_else(|| path.error("must be revolving or closed_end"))
+    LineKind::from_name(parse_string(json, path)?)
+        .ok_or_else(|| path.error("must be revolving or closed_end"))
 }
 
 /// Parses an interest subsidy: the paying party, percentage points per year, the maximum share of the
@@ -227,8 +234,8 @@ fn parse_interest_subsidy(
     let fields = ObjectFields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
     Ok(Subsidy {
         party: fields.required("party", id)?,
-        points: fields.required("points", percent)?,
-        share_max: fields.required("share_max", percent)?,
+        points: fields.required("points", parse_percent)?,
+        share_max: fields.required("share_max", parse_percent)?,
         borrower_max: parse_amount(&fields, "per_borrower", currency)?,
     })
 }
@@ -242,7 +249,7 @@ fn parse_loss_compensation(
     let fields = ObjectFields::of(json, path, &["party", "share", "per_loan"])?;
     Ok(Compensation {
         party: fields.required("party", id)?,
-        share: fields.required("share", percent)?,
+        share: fields.required("share", parse_percent)?,
         loan_max: parse_amount(&fields, "per_loan", currency)?,
     })
 }
@@ -275,7 +282,7 @@ fn parse_allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldEr
 
 fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<Target>, FieldError> {
     parse_each(json, path, |json, path| {
-        Target::from_name(text(json, path)?).ok_or_else(|| {
+        Target::from_name(parse_string(json, path)?).ok_or_else(|| {
             path.error(
                 "must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
                  principal",
@@ -285,7 +292,8 @@ fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<Target>
 }
 
 fn parse_allocation_direction(json: &Json, path: &FieldPath) -> Result<Direction, FieldError> {
-    Direction::from_name(text(json, path)?).ok_or_else(|| path.error("must be horizontal or vertical"))
+    Direction::from_name(parse_string(json, path)?)
+        .ok_or_else(|| path.error("must be horizontal or vertical"))
 }
 
 choices! {
@@ -294,7 +302,7 @@ choices! {
 }
 
 fn parse_interest_basis(json: &Json, path: &FieldPath) -> Result<InterestOn, FieldError> {
-    InterestOn::from_name(text(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
+    InterestOn::from_name(parse_string(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
 }
 
 /// Parses the classification rules. Omitted values keep the regulatory defaults.
@@ -306,15 +314,15 @@ fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldErr
         let known: Vec<&str> = thresholds.into_iter().chain(["non_accrual"]).collect();
         let fields = ObjectFields::of(json, path, &known)?;
         for (days, name) in classes.more_days_than.iter_mut().zip(thresholds) {
-            *days = fields.optional(name, integer)?.unwrap_or(*days);
+            *days = fields.optional(name, parse_integer)?.unwrap_or(*days);
         }
         classes.non_accrual_days =
-            fields.optional("non_accrual", integer)?.unwrap_or(classes.non_accrual_days);
+            fields.optional("non_accrual", parse_integer)?.unwrap_or(classes.non_accrual_days);
         Ok(())
     })?;
     fields.optional("stages", |json, path| {
         let fields = ObjectFields::of(json, path, &["stage_2", "stage_3"])?;
-        let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.optional(name, integer));
+        let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.optional(name, parse_integer));
         let stage_3_days = stage_3?.unwrap_or(classes.stage_days[1]);
         // If only stage 3 is specified, for example from day 31, stage 2 must start earlier.
         let default_stage_2_days = classes.stage_days[0].min(stage_3_days.saturating_sub(1));
@@ -325,7 +333,7 @@ fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldErr
         let names = ["normal", "special_mention", "substandard", "doubtful", "loss"];
         let fields = ObjectFields::of(json, path, &names)?;
         for (rate, name) in classes.provision.iter_mut().zip(names) {
-            *rate = fields.optional(name, percent)?.unwrap_or(*rate);
+            *rate = fields.optional(name, parse_percent)?.unwrap_or(*rate);
         }
         Ok(())
     })?;
@@ -339,20 +347,20 @@ fn parse_limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Re
         &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"],
     )?;
     Ok(Limits {
-        borrowers: fields.optional("borrowers", integer)?,
+        borrowers: fields.optional("borrowers", parse_integer)?,
         exposure: parse_amount(&fields, "exposure", currency)?,
         exposure_per_borrower: parse_amount(&fields, "exposure_per_borrower", currency)?,
         regions: fields
-            .optional("regions", |json, path| parse_each(json, path, integer))?
+            .optional("regions", |json, path| parse_each(json, path, parse_integer))?
             .unwrap_or_default(),
-        ends_on: fields.optional("ends_on", day)?,
+        ends_on: fields.optional("ends_on", parse_date)?,
     })
 }
 
 fn parse_funders(json: &Json, path: &FieldPath) -> Result<Vec<Funder>, FieldError> {
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::of(json, path, &["id", "share"])?;
-        Ok(Funder { id: fields.required("id", id)?, share: fields.required("share", percent)? })
+        Ok(Funder { id: fields.required("id", id)?, share: fields.required("share", parse_percent)? })
     })
 }
 
@@ -361,13 +369,13 @@ mod tests {
     use super::*;
     use crate::parse;
 
-    fn read(text: &str) -> Result<Product, String> {
-        product(&parse(text).unwrap(), &FieldPath::Root).map_err(|error| error.field)
+    fn parse_test_product(text: &str) -> Result<Product, String> {
+        parse_loan_product(&parse(text).unwrap(), &FieldPath::Root).map_err(|error| error.field)
     }
 
     #[test]
     fn product_terms_and_rules_are_parsed() {
-        let read = read(
+        let read = parse_test_product(
             r#"{"op":"put_product","id":"5","ledger":156,"daily_rate":"0.05","period":{"unit":"month","every":1},
             "day_count":"act/360","rounding":{"mode":"half_even","to":"1","instalment_to":"100"},
             "allocation":{"direction":"vertical"},"prepayment":"shorten_term","interest_on":"balance",
@@ -387,13 +395,16 @@ mod tests {
 
     #[test]
     fn penalty_multiple_defaults_to_one_and_a_half() {
-        assert_eq!(read(r#"{"id":1}"#).unwrap().penalty_multiple, Percent::new(3, 2));
-        assert_eq!(read(r#"{"id":1,"penalty_multiple":"0"}"#).unwrap().penalty_multiple, Some(Percent::ZERO));
+        assert_eq!(parse_test_product(r#"{"id":1}"#).unwrap().penalty_multiple, Percent::new(3, 2));
+        assert_eq!(
+            parse_test_product(r#"{"id":1,"penalty_multiple":"0"}"#).unwrap().penalty_multiple,
+            Some(Percent::ZERO)
+        );
     }
 
     #[test]
     fn fees_holidays_and_subsidies_are_parsed() {
-        let read = read(
+        let read = parse_test_product(
             r#"{"id":"5","ledger":156,"fees":{"disbursement":{"percent":"1"},"instalment":{"amount":"200"},
             "late":{"amount":"1000","percent":"5","after_days":3}},
             "holidays":{"roll":"modified_following","weekend":["saturday","sunday"],"days":["2026-10-01"]},
@@ -416,7 +427,7 @@ mod tests {
     fn fractional_rounding_unit_is_read_as_major_units() {
         let unit = |to: &str| {
             let text = format!(r#"{{"ledger":156,"rounding":{{"mode":"half_even","to":"{to}"}}}}"#);
-            read(&text).unwrap().terms.rounding.unwrap().to.get()
+            parse_test_product(&text).unwrap().terms.rounding.unwrap().to.get()
         };
         assert_eq!((unit("1"), unit("0.01"), unit("100"), unit("1.00")), (1, 1, 100, 100));
     }
@@ -427,7 +438,7 @@ mod tests {
             let text = r#"{"ledger":156,"amount_max":"X","fees":{"late":{"amount":"X"}},"limits":{"exposure":"X"},
                 "subsidy":{"party":"9","points":"1","share_max":"50","per_borrower":"X"},
                 "compensation":{"party":"8","share":"80","per_loan":"X"}}"#;
-            read(&text.replace('X', amount)).unwrap()
+            parse_test_product(&text.replace('X', amount)).unwrap()
         };
         assert_eq!(product("5000.00"), product("500000"));
     }
@@ -449,7 +460,7 @@ mod tests {
             (r#"{"line":"round"}"#, "line"),
             (r#"{"colour":1}"#, "colour"),
         ] {
-            assert_eq!(read(text), Err(field.into()), "{text}");
+            assert_eq!(parse_test_product(text), Err(field.into()), "{text}");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! JSON encoding of receivables: their commands and their current state.
 
 use crate::responses::{MinorUnits, responses};
-use crate::terms::{ObjectFields, day, percent};
-use crate::{FieldError, FieldPath, Json, boolean, id, parse_minor_units};
+use crate::terms::{ObjectFields, parse_date, parse_percent};
+use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_minor_units};
 use fen_book::agreement::command::{AgreementAction, AgreementOrder};
 use fen_book::operations::WriteOperation;
 use fen_book::receivables::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
@@ -23,7 +23,7 @@ pub(crate) fn parse_receivable_command(
         let action = ReceivableAction::Confirm {
             supplier: account("supplier_account_id")?,
             amount: amount("amount")?,
-            due_on: fields.required("due_on", day)?,
+            due_on: fields.required("due_on", parse_date)?,
             is_elsewhere: false,
             late: LateTerms {
                 penalty_rate: fields.optional("penalty_rate", parse_penalty_rate)?.unwrap_or_default(),
@@ -37,7 +37,7 @@ pub(crate) fn parse_receivable_command(
             from: account("from_account_id")?,
             to: account("to_account_id")?,
             amount: amount("amount")?,
-            with_recourse: fields.optional("recourse", boolean)?.unwrap_or_default(),
+            with_recourse: fields.optional("recourse", parse_boolean)?.unwrap_or_default(),
             is_elsewhere: false,
         };
         let action = if op == WriteOperation::SellReceivable {
@@ -59,7 +59,7 @@ pub(crate) fn parse_receivable_command(
 
 /// Parses a penalty rate in percent per year and returns it in millionths.
 fn parse_penalty_rate(json: &Json, path: &FieldPath) -> Result<u32, FieldError> {
-    let rate = percent(json, path)?;
+    let rate = parse_percent(json, path)?;
     let millionths = u128::from(rate.numerator()) * 10_000;
     let quotient = millionths.checked_div(u128::from(rate.denominator()));
     let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);

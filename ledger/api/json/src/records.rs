@@ -2,7 +2,9 @@
 //! pending chains.
 
 use crate::fields::read_fields;
-use crate::{FieldError, FieldPath, Json, integer, list, parse_minor_units, required, text};
+use crate::{
+    FieldError, FieldPath, Json, expect_list, parse_integer, parse_minor_units, parse_string, require_field,
+};
 use fen_book::{
     Account, AccountFlags, AccountOpening, Amount, ChainEnd, LimitChange, Transfer, TransferFlags,
 };
@@ -47,7 +49,7 @@ pub fn parse_account_event(json: &Json, path: &FieldPath) -> Result<AccountEvent
         "timestamp" => opening.account.timestamp,
         "limit" => opening.limit by |json, at| {
             is_plain = false;
-            Amount::new(integer(json, at)?)
+            Amount::new(parse_integer(json, at)?)
         },
         "opening_balance" => opening by |json, at| {
             is_plain = false;
@@ -64,12 +66,12 @@ fn parse_opening_balance(
 ) -> Result<AccountOpening, FieldError> {
     let (mut side, mut amount) = (None, Amount::ZERO);
     read_fields!(json, path, {
-        "side" => side by |json, at| Some(text(json, at)?),
+        "side" => side by |json, at| Some(parse_string(json, at)?),
         "amount" => amount,
         "contra_account_id" => opening.contra_account_id,
         "transfer_id" => opening.transfer_id,
     });
-    match required(side, path, "side")? {
+    match require_field(side, path, "side")? {
         "debit" => opening.opening_debit = amount,
         "credit" => opening.opening_credit = amount,
         _ => return Err(path.field("side").error("must be debit or credit")),
@@ -78,7 +80,7 @@ fn parse_opening_balance(
 }
 
 /// Parses an event of `create_transfers`.
-pub fn transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
+pub fn parse_transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
     let mut transfer = Transfer::default();
     read_fields!(json, path, {
         "id" => transfer.id,
@@ -101,14 +103,18 @@ pub fn transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
 }
 
 /// Parses an event of `set_limits`.
-pub fn limit_change(json: &Json, path: &FieldPath) -> Result<LimitChange, FieldError> {
+pub fn parse_limit_change(json: &Json, path: &FieldPath) -> Result<LimitChange, FieldError> {
     let mut change = LimitChange::default();
     read_fields!(json, path, { "account_id" => change.account_id, "limit" => change.limit, });
     Ok(change)
 }
 
 /// Parses an event of `post_pending_chains` or `void_pending_chains`.
-pub fn chain_end(json: &Json, path: &FieldPath, flags: TransferFlags) -> Result<ChainEnd, FieldError> {
+pub fn parse_post_or_void_of_chain(
+    json: &Json,
+    path: &FieldPath,
+    flags: TransferFlags,
+) -> Result<ChainEnd, FieldError> {
     let mut end = ChainEnd { flags, ..ChainEnd::default() };
     read_fields!(json, path, { "id" => end.id, "pending_id" => end.pending_id, });
     Ok(end)
@@ -123,9 +129,9 @@ fn parse_flags<F: Copy>(
     with: impl Fn(F, F) -> F,
 ) -> Result<F, FieldError> {
     let mut bits = none;
-    for (index, value) in list(json, path)?.iter().enumerate() {
+    for (index, value) in expect_list(json, path)?.iter().enumerate() {
         let at = path.element(index);
-        let name = text(value, &at)?;
+        let name = parse_string(value, &at)?;
         let Some((_, flag)) = names.iter().find(|(known, _)| *known == name) else {
             let known: Vec<&str> = names.iter().map(|(known, _)| *known).collect();
             return Err(at.error(format!("is not a valid flag here; expected one of {}", known.join(", "))));

@@ -21,7 +21,7 @@ macro_rules! append {
 /// A result that can be written as one JSON value.
 pub trait JsonResponse {
     /// Appends the JSON value to `out`.
-    fn write(&self, out: &mut String);
+    fn append_json(&self, out: &mut String);
 }
 
 /// Formats the complete response to a command, without the trailing newline.
@@ -32,7 +32,7 @@ pub fn format_response<T: JsonResponse>(op: &str, results: &[T]) -> String {
         if index > 0 {
             out.push(',');
         }
-        result.write(&mut out);
+        result.append_json(&mut out);
     }
     out.push_str("]}");
     out
@@ -58,22 +58,22 @@ pub fn error_reply(line: u64, error: &FieldError, code: &str, code_field: Option
 pub struct RawJson(pub String);
 
 impl JsonResponse for RawJson {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         out.push_str(&self.0);
     }
 }
 
 impl<T: JsonResponse> JsonResponse for Option<T> {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         match self {
-            Some(value) => value.write(out),
+            Some(value) => value.append_json(out),
             None => out.push_str("null"),
         }
     }
 }
 
 impl JsonResponse for Timestamp {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         append!(out, "{self}");
     }
 }
@@ -82,7 +82,7 @@ impl JsonResponse for Timestamp {
 macro_rules! outcomes {
     ($($status:ty),*) => {$(
         impl JsonResponse for Outcome<$status> {
-            fn write(&self, out: &mut String) {
+            fn append_json(&self, out: &mut String) {
                 append!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status);
             }
         }
@@ -92,7 +92,7 @@ macro_rules! outcomes {
 outcomes!(CreateAccountStatus, CreateTransferStatus, SetLimitStatus, LoanStatus, AgreementStatus);
 
 impl JsonResponse for Outcome<OpeningStatus> {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         let Outcome { timestamp, status } = self;
         append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{}\"", status.account);
         if let Some(transfer) = status.transfer {
@@ -103,7 +103,7 @@ impl JsonResponse for Outcome<OpeningStatus> {
 }
 
 impl JsonResponse for Receipt {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         append!(out, "{{\"timestamp\":{},\"status\":\"{}\"", self.outcome.timestamp, self.outcome.status);
         for (name, balances) in [("debit_balances", self.debit), ("credit_balances", self.credit)] {
             append!(out, ",\"{name}\":");
@@ -117,7 +117,7 @@ impl JsonResponse for Receipt {
 }
 
 impl JsonResponse for ChainOutcome {
-    fn write(&self, out: &mut String) {
+    fn append_json(&self, out: &mut String) {
         let Outcome { timestamp, status } = self.outcome;
         append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"members\":{}}}", self.members);
     }
@@ -196,7 +196,7 @@ fn flag_names<T: Copy>(all: &[(&'static str, T)], has: impl Fn(T) -> bool) -> Ve
 macro_rules! impl_json_response {
     ($($record:ty => $paper:ty,)*) => {$(
         impl JsonResponse for $record {
-            fn write(&self, out: &mut String) {
+            fn append_json(&self, out: &mut String) {
                 out.push_str(&to_json(&<$paper>::from(self)));
             }
         }

@@ -14,8 +14,8 @@ pub use crate::report_request::{QueryParameter, ReportParameters};
 pub use portfolio::{PortfolioResponse, format_portfolio, portfolio_with_models};
 pub use queries::{Report, ReportResults, ReportRoute, ReportSubject, TypedReportQuery, report_query};
 pub use search::{
-    AccountPageResponse, TransferPageResponse, TurnoversResponse, account_page, format_turnover,
-    transfer_page,
+    AccountPageResponse, TransferPageResponse, TurnoversResponse, format_account_page, format_transfer_page,
+    format_turnover,
 };
 pub use statement::{
     LoanStatementResponse, StatementResponse, format_loan_postings, format_statement_page,
@@ -81,12 +81,12 @@ pub fn totals_by_ledger(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> 
 
 /// Formats the trial balance by ledger and code, and reports whether debits equal credits.
 pub fn format_trial_balance(lines: &[TrialBalanceLine]) -> String {
-    trial_balance_as_of(lines, None)
+    format_trial_balance_as_of(lines, None)
 }
 
 /// Formats the trial balance with the business date that it applies to, either at the end of that day or
 /// during it.
-pub fn trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>) -> String {
+pub fn format_trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>) -> String {
     let balanced = totals_by_ledger(lines).iter().all(|(_, debits, credits)| debits == credits);
     to_json(&TrialBalanceResponse {
         balanced,
@@ -96,7 +96,7 @@ pub fn trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDat
 }
 
 /// Formats the day-end status.
-pub fn day_end_status(status: &DayEndStatus) -> String {
+pub fn format_day_end_status(status: &DayEndStatus) -> String {
     to_json(&DayEndResponse {
         business_date: status.business_date.and_then(Date::of),
         last_closed: status.last_closed.and_then(|(day, _)| Date::of(day)),
@@ -127,9 +127,9 @@ mod tests {
         assert!(format_trial_balance(&lines).starts_with("{\"balanced\":true,\"lines\":[{\"ledger\":156"));
         assert!(format_trial_balance(&lines[..1]).starts_with("{\"balanced\":false"));
         assert_eq!(totals_by_ledger(&lines).len(), 2);
-        let dated = trial_balance_as_of(&lines, Some(BusinessDate::new(20_454)));
+        let dated = format_trial_balance_as_of(&lines, Some(BusinessDate::new(20_454)));
         assert!(dated.ends_with(",\"as_of\":\"2026-01-01\"}"), "{dated}");
         let none = "{\"business_date\":null,\"last_closed\":null,\"last_closed_at\":null}";
-        assert_eq!(day_end_status(&DayEndStatus::default()), none);
+        assert_eq!(format_day_end_status(&DayEndStatus::default()), none);
     }
 }

@@ -37,22 +37,22 @@ impl QueryParameter {
 
 /// The parameters of a report: the fields other than `op`.
 pub(crate) trait ReportRequest: Sized {
-    const FORM: ReportParameters;
+    const PARAMETERS: ReportParameters;
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError>;
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError>;
 
     /// Formats the parameters as JSON fields to append after another field of a request line.
     fn to_json_fields(&self) -> String;
 
-    fn split(self, _ids_max: usize) -> Vec<Self> {
+    fn split_by_ids(self, _ids_max: usize) -> Vec<Self> {
         vec![self]
     }
 
-    fn ids(&self) -> Vec<String> {
+    fn requested_ids(&self) -> Vec<String> {
         Vec::new()
     }
 
-    fn account(&self) -> Option<AccountId> {
+    fn routing_account(&self) -> Option<AccountId> {
         None
     }
 }

@@ -175,7 +175,7 @@ impl_schema! {
 
 impl<T: HasSchema> HasSchema for Option<T> {
     fn schema() -> Value {
-        nullable(T::schema())
+        nullable_schema(T::schema())
     }
 }
 
@@ -197,7 +197,7 @@ pub fn schema_reference(name: &str) -> Value {
 }
 
 /// Returns a schema that also allows `null`.
-pub fn nullable(mut schema: Value) -> Value {
+pub fn nullable_schema(mut schema: Value) -> Value {
     if schema.get("$ref").is_some() {
         return json!({"oneOf": [schema, {"type": "null"}]});
     }
@@ -231,7 +231,7 @@ pub(crate) fn with_string_kind(mut schema: Value, kind: &str) -> Value {
         *items = string_schema(kind);
         schema
     } else if schema["type"].is_array() {
-        nullable(string_schema(kind))
+        nullable_schema(string_schema(kind))
     } else {
         string_schema(kind)
     }

@@ -5,7 +5,7 @@
 //! literal digits.
 
 use crate::fields::parse_each;
-use crate::{FieldError, FieldPath, Json, integer, object, text, unknown_field};
+use crate::{FieldError, FieldPath, Json, expect_object, parse_integer, parse_string, unknown_field};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{
     Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, Grace, InterestMethod, LaterDraws,
@@ -48,12 +48,12 @@ pub fn parse_loan_terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
         amortisation: fields.required("amortisation", amortisation)?,
         interest: fields.required("interest", interest)?,
         accrual: fields.required("interest_accrual", accrual)?,
-        day_count: fields.required("day_count", day_count)?,
-        disbursed_on: fields.required("disbursed_on", day)?,
+        day_count: fields.required("day_count", parse_day_count_convention)?,
+        disbursed_on: fields.required("disbursed_on", parse_date)?,
         rounding: fields.required("rounding", |json, at| {
             parse_rounding(json, at, |json, at| parse_money(json, at, currency))
         })?,
-        down_payment: fields.optional("down_payment_percent", percent)?,
+        down_payment: fields.optional("down_payment_percent", parse_percent)?,
         flat_base: fields.optional("flat_base", flat_base)?.unwrap_or(FlatBase::Financed),
         grace: fields.optional("grace", parse_grace_periods)?.unwrap_or_default(),
         disbursements: fields
@@ -96,22 +96,25 @@ pub fn specified_terms(
     fields: &ObjectFields,
     currency: Option<Currency>,
 ) -> Result<SpecifiedTerms, FieldError> {
-    let rate =
-        if fields.has("annual_rate") || fields.has("daily_rate") { Some(parse_rate(fields)?) } else { None };
+    let rate = if fields.has_field("annual_rate") || fields.has_field("daily_rate") {
+        Some(parse_rate(fields)?)
+    } else {
+        None
+    };
     Ok(SpecifiedTerms {
         rate,
-        periods: fields.optional("periods", integer)?,
+        periods: fields.optional("periods", parse_integer)?,
         period: fields.optional("period", parse_period)?,
-        first_due_on: fields.optional("first_due_on", day)?,
+        first_due_on: fields.optional("first_due_on", parse_date)?,
         due_dates: fields.optional("due_dates", parse_days)?,
         amortisation: fields.optional("amortisation", amortisation)?,
         interest: fields.optional("interest", interest)?,
         accrual: fields.optional("interest_accrual", accrual)?,
-        day_count: fields.optional("day_count", day_count)?,
+        day_count: fields.optional("day_count", parse_day_count_convention)?,
         rounding: fields.optional("rounding", |json, at| {
             parse_rounding(json, at, |json, at| parse_minor_units(json, at, currency))
         })?,
-        down_payment: fields.optional("down_payment_percent", percent)?,
+        down_payment: fields.optional("down_payment_percent", parse_percent)?,
         flat_base: fields.optional("flat_base", flat_base)?,
         grace: fields.optional("grace", parse_grace_periods)?,
         later_draws: fields.optional("later_draws", later_draws)?,
@@ -126,7 +129,7 @@ pub(crate) fn parse_minor_units(
     match (json, currency) {
         (Json::Text(text), Some(currency)) if text.contains('.') => parse_money(json, at, currency),
         (Json::Number(digits), Some(currency)) if digits.contains('.') => parse_money(json, at, currency),
-        _ => integer(json, at).map(Money::new),
+        _ => parse_integer(json, at).map(Money::new),
     }
 }
 
@@ -139,7 +142,7 @@ pub struct ObjectFields<'j, 'a> {
 impl<'j, 'a> ObjectFields<'j, 'a> {
     /// Returns the fields of `json`, which must all be in `known`.
     pub fn of(json: &'j Json<'a>, path: &'j FieldPath<'j>, known: &[&str]) -> Result<Self, FieldError> {
-        let fields = object(json, path)?;
+        let fields = expect_object(json, path)?;
         match fields.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
             Some((name, _)) => Err(unknown_field(&path.field(name), known)),
             None => Ok(Self { fields, path }),
@@ -147,7 +150,7 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
     }
 
     /// Returns whether a field is present. `null` counts as absent.
-    pub fn has(&self, name: &str) -> bool {
+    pub fn has_field(&self, name: &str) -> bool {
         self.fields.iter().any(|(field, json)| field == name && *json != Json::Null)
     }
 
@@ -180,7 +183,7 @@ impl<'j, 'a> ObjectFields<'j, 'a> {
 macro_rules! choices {
     ($($function:ident($choice:ty);)*) => {
         $(pub(crate) fn $function(json: &Json, at: &FieldPath) -> Result<$choice, FieldError> {
-            <$choice>::from_name(text(json, at)?).ok_or_else(|| {
+            <$choice>::from_name(parse_string(json, at)?).ok_or_else(|| {
                 let known: Vec<&str> = <$choice>::ALL.iter().map(|choice| choice.name()).collect();
                 at.error(format!("must be one of {}", known.join(", ")))
             })
@@ -201,8 +204,8 @@ choices! {
 }
 
 /// Parses a day count convention from its canonical name or a common alias.
-fn day_count(json: &Json, at: &FieldPath) -> Result<DayCount, FieldError> {
-    DayCount::from_common_name(text(json, at)?).ok_or_else(|| {
+fn parse_day_count_convention(json: &Json, at: &FieldPath) -> Result<DayCount, FieldError> {
+    DayCount::from_common_name(parse_string(json, at)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
         at.error(format!("must be one of {}", known.join(", ")))
     })
@@ -218,13 +221,13 @@ pub(crate) fn parse_decimal_digits<'j>(
         Json::Text(text) => Ok(text),
         Json::Number(digits) => Ok(digits),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(at.error(format!("must be a string such as {example}, not {}", json.kind())))
+            Err(at.error(format!("must be a string such as {example}, not {}", json.type_name())))
         }
     }
 }
 
 pub(crate) fn parse_currency(json: &Json, at: &FieldPath) -> Result<Currency, FieldError> {
-    let code = text(json, at)?;
+    let code = parse_string(json, at)?;
     Currency::from_code(code).ok_or_else(|| at.error(format!("'{code}' is not an ISO 4217 code such as CNY")))
 }
 
@@ -241,7 +244,7 @@ pub(crate) fn parse_money(json: &Json, at: &FieldPath, currency: Currency) -> Re
 }
 
 /// Parses a percentage.
-pub fn percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
+pub fn parse_percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
     let digits = parse_decimal_digits(json, at, "\"7.2\"")?;
     Percent::parse(digits).ok_or_else(|| {
         at.error(format!("'{digits}' is not a percentage; write it like \"7.2\", from 0 to 10000"))
@@ -249,16 +252,16 @@ pub fn percent(json: &Json, at: &FieldPath) -> Result<Percent, FieldError> {
 }
 
 /// Parses a date.
-pub fn day(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
-    let date = text(json, at)?;
+pub fn parse_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
+    let date = parse_string(json, at)?;
     Day::parse(date).ok_or_else(|| {
         at.error(format!("'{date}' is not a date from {} to {} like 2026-03-02", Day::MIN, Day::MAX))
     })
 }
 
 /// Parses a booking date. Business dates start at the same epoch as timestamps.
-pub fn booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
-    let day = day(json, at)?;
+pub fn parse_booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
+    let day = parse_date(json, at)?;
     if day.number() > 0 {
         Ok(day)
     } else {
@@ -267,7 +270,7 @@ pub fn booking_date(json: &Json, at: &FieldPath) -> Result<Day, FieldError> {
 }
 
 fn parse_rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
-    match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
+    match (fields.optional("annual_rate", parse_percent)?, fields.optional("daily_rate", parse_percent)?) {
         (Some(annual), None) => Ok(Rate::annual(annual)),
         (None, Some(daily)) => Ok(Rate::daily(daily)),
         (None, None) => Err(fields.path.field("annual_rate").error("is missing; specify it or daily_rate")),
@@ -280,19 +283,23 @@ fn parse_rate(fields: &ObjectFields) -> Result<Rate, FieldError> {
 fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> {
     let period = fields.optional("period", parse_period)?;
     let Some(due_dates) = fields.optional("due_dates", parse_days)? else {
-        let periods = fields.required("periods", integer)?;
+        let periods = fields.required("periods", parse_integer)?;
         let period = period.ok_or_else(|| fields.path.field("period").error("is missing"))?;
-        return Ok(Timing::Regular { periods, period, first_due_on: fields.optional("first_due_on", day)? });
+        return Ok(Timing::Regular {
+            periods,
+            period,
+            first_due_on: fields.optional("first_due_on", parse_date)?,
+        });
     };
     // `due_dates` implies `periods` and `first_due_on`. Both may still be specified if they agree with it.
     let matches_due_dates = |periods: u16| usize::from(periods) == due_dates.len();
-    if !fields.optional("periods", integer)?.is_none_or(matches_due_dates) {
+    if !fields.optional("periods", parse_integer)?.is_none_or(matches_due_dates) {
         return Err(fields
             .path
             .field("periods")
             .error(format!("must be {}, the number of due_dates", due_dates.len())));
     }
-    let first_due_on = fields.optional("first_due_on", day)?;
+    let first_due_on = fields.optional("first_due_on", parse_date)?;
     if first_due_on.is_some() && first_due_on != due_dates.first().copied() {
         return Err(fields.path.field("first_due_on").error("must be the first of due_dates"));
     }
@@ -300,14 +307,14 @@ fn parse_instalment_timing(fields: &ObjectFields) -> Result<Timing, FieldError> 
 }
 
 pub(crate) fn parse_days(json: &Json, at: &FieldPath) -> Result<Vec<Day>, FieldError> {
-    parse_each(json, at, day)
+    parse_each(json, at, parse_date)
 }
 
 pub(crate) fn parse_period(json: &Json, at: &FieldPath) -> Result<Period, FieldError> {
     let fields = ObjectFields::of(json, at, &["unit", "every"])?;
     Ok(Period {
         unit: fields.required("unit", period_unit)?,
-        every: fields.optional("every", integer)?.unwrap_or(1),
+        every: fields.optional("every", parse_integer)?.unwrap_or(1),
     })
 }
 
@@ -326,7 +333,7 @@ fn parse_rounding(
 
 fn parse_grace_periods(json: &Json, at: &FieldPath) -> Result<Grace, FieldError> {
     let fields = ObjectFields::of(json, at, &["principal", "interest", "interest_free"])?;
-    let count = |name| fields.optional(name, integer).map(Option::unwrap_or_default);
+    let count = |name| fields.optional(name, parse_integer).map(Option::unwrap_or_default);
     Ok(Grace {
         principal: count("principal")?,
         interest: count("interest")?,
@@ -344,7 +351,7 @@ fn parse_dated_amounts<T>(
     parse_each(json, at, |json, at| {
         let fields = ObjectFields::of(json, at, &["on", "amount"])?;
         Ok(make(
-            fields.required("on", day)?,
+            fields.required("on", parse_date)?,
             fields.required("amount", |json, at| parse_money(json, at, currency))?,
         ))
     })
@@ -355,18 +362,18 @@ mod tests {
     use super::*;
     use crate::parse;
 
-    const PLAIN: &str = r#"{"principal":"10000.00","currency":"CNY","annual_rate":"7.2","periods":12,
+    const BASIC_LOAN_JSON: &str = r#"{"principal":"10000.00","currency":"CNY","annual_rate":"7.2","periods":12,
         "period":{"unit":"month","every":1},"amortisation":"equal_instalment","interest":"declining",
         "interest_accrual":"daily","day_count":"act/365","disbursed_on":"2026-01-31",
         "rounding":{"mode":"half_even","to":"0.01"}}"#;
 
-    fn error_field(text: &str) -> String {
+    fn field_of_parse_error(text: &str) -> String {
         parse_loan_terms(&parse(text).unwrap()).unwrap_err().field
     }
 
     #[test]
     fn parses_basic_terms() {
-        let (terms, currency) = parse_loan_terms(&parse(PLAIN).unwrap()).unwrap();
+        let (terms, currency) = parse_loan_terms(&parse(BASIC_LOAN_JSON).unwrap()).unwrap();
         assert_eq!(currency.code(), "CNY");
         assert_eq!(terms.principal, Money::new(1_000_000));
         assert_eq!(terms.rounding.to, Money::new(1));
@@ -375,20 +382,20 @@ mod tests {
 
     #[test]
     fn null_is_absent_and_periods_may_accompany_due_dates() {
-        let text = PLAIN.replace(
+        let text = BASIC_LOAN_JSON.replace(
             "\"periods\":12",
             "\"periods\":2,\"due_dates\":[\"2026-02-28\",\"2026-03-31\"],\"first_due_on\":\"2026-02-28\",\"grace\":null",
         );
         let (terms, _) = parse_loan_terms(&parse(&text).unwrap()).unwrap();
         assert!(matches!(terms.timing, Timing::Dates { due_dates, .. } if due_dates.len() == 2));
-        assert_eq!(error_field(&PLAIN.replace("\"CNY\"", "null")), "currency");
+        assert_eq!(field_of_parse_error(&BASIC_LOAN_JSON.replace("\"CNY\"", "null")), "currency");
     }
 
     #[test]
     fn errors_report_the_field_path() {
         let with = |from: &str, to: &str| {
-            assert!(PLAIN.contains(from), "{from}");
-            error_field(&PLAIN.replace(from, to))
+            assert!(BASIC_LOAN_JSON.contains(from), "{from}");
+            field_of_parse_error(&BASIC_LOAN_JSON.replace(from, to))
         };
         assert_eq!(with("\"currency\":\"CNY\",", ""), "currency");
         assert_eq!(with("CNY", "cny"), "currency");

@@ -92,7 +92,7 @@ impl DocumentSource<'_> {
         let holds = agreements.iter().flat_map(|agreements| &agreements.holds);
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
         let committed =
-            holds.map(|hold| hold.minor().unwrap_or(u128::MAX)).fold(debits, u128::saturating_add);
+            holds.map(|hold| hold.held_minor_units().unwrap_or(u128::MAX)).fold(debits, u128::saturating_add);
         Ok(committed <= account.credits_posted.get())
     }
 

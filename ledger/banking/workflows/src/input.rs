@@ -24,7 +24,7 @@ pub fn field_error(field: &str, reason: impl Into<String>) -> FieldError {
 /// # Errors
 /// Returns an error if the text is not a supported date.
 pub fn parse_date(field: &str, text: &str) -> Result<Day, FieldError> {
-    terms::day(&Json::Text(text.into()), &FieldPath::Root.field(field))
+    terms::parse_date(&Json::Text(text.into()), &FieldPath::Root.field(field))
 }
 
 /// Parses a percentage.
@@ -32,7 +32,7 @@ pub fn parse_date(field: &str, text: &str) -> Result<Day, FieldError> {
 /// # Errors
 /// Returns an error if the text is not a percentage from 0 to 10,000.
 pub fn percent(field: &str, text: &str) -> Result<Percent, FieldError> {
-    terms::percent(&Json::Text(text.into()), &FieldPath::Root.field(field))
+    terms::parse_percent(&Json::Text(text.into()), &FieldPath::Root.field(field))
 }
 
 /// Parses an annual or a daily interest rate. The annual rate takes precedence.

@@ -56,7 +56,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             "event": event, "loan_id": loan_id.map(|id| id.to_string()),
         });
         let mut transfer = String::new();
-        found.write(&mut transfer);
+        found.append_json(&mut transfer);
         format!("{},\"transfer\":{transfer}}}\n", head.to_string().trim_end_matches('}'))
     } else {
         let description = match (&found, loan) {

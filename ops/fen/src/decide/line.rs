@@ -5,7 +5,7 @@ use super::{LineDecider, now};
 use crate::exit::Failure;
 use fen_connection::Connection;
 use fen_credit::{FeatureReader, Scratch};
-use fen_json::{FieldError, FieldPath, Json, id, required, text};
+use fen_json::{FieldError, FieldPath, Json, id, parse_string, require_field};
 use fen_workflows::credit::case::{Field, LineErrors, ParseContext, from_fields};
 use std::collections::BTreeMap;
 
@@ -90,7 +90,7 @@ impl<'b> PolicyCache<'b> {
 fn parse_policy_key(fields: &[Field]) -> Result<(String, Option<u128>), FieldError> {
     let line = FieldPath::Root;
     let find = |name: &str| fields.iter().find(|(field, _)| field == name).map(|(_, value)| value);
-    let policy = text(required(find("policy"), &line, "policy")?, &line.field("policy"))?;
+    let policy = parse_string(require_field(find("policy"), &line, "policy")?, &line.field("policy"))?;
     let disburse = find("disburse").map(|value| id(value, &line.field("disburse"))).transpose()?;
     Ok((policy.to_owned(), disburse))
 }

@@ -183,7 +183,7 @@ impl LineSource<'_> {
         };
         let fields = match parse(text) {
             Ok(Json::Object(fields)) => fields,
-            Ok(other) => return line_error(format!("must be an object, not {}", other.kind())),
+            Ok(other) => return line_error(format!("must be an object, not {}", other.type_name())),
             Err(malformed) => return line_error(malformed.to_string()),
         };
         let mut expected = None;

@@ -19,7 +19,7 @@ pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure>
 pub(super) fn to_text(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
-    let score = if model.is_risk() {
+    let score = if model.is_risk_score() {
         text!("cli-portfolio-probability-of-default")
     } else {
         text!("cli-portfolio-points")

@@ -5,7 +5,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use clap::Args;
 use fen_book::loan::product::Product;
-use fen_json::product_reply::{ProductTerm, TermSource, terms};
+use fen_json::product_reply::{ProductTerm, TermSource, list_product_terms};
 use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -55,7 +55,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 /// loan sets.
 fn to_toml(product: &Product) -> String {
     let mut out = format!("id = \"{}\"\nledger = {}\n", product.id, product.ledger.get());
-    let mut terms = terms(product);
+    let mut terms = list_product_terms(product);
     let decimals = Currency::from_number(product.ledger.get()).map_or(0, Currency::decimals);
     for term in &mut terms {
         add_decimal_points(term, decimals);

@@ -9,7 +9,7 @@ use fen_book::collections::{
 use fen_terms::Day;
 
 /// The `sort` of a list of dues.
-const BY_DUE_DATE: &str = "due_on";
+const SORT_BY_DUE_DATE: &str = "due_on";
 
 responses! {
     /// A borrower's promise to pay.
@@ -31,9 +31,9 @@ responses! {
         account_id: Id,
         product_id: Id,
         ledger: u32,
-        /// Empty if the loan has none
+        /// The name, or empty if none is assigned to the loan
         officer: String,
-        /// Empty if the loan has none
+        /// The name, or empty if none is assigned to the loan
         branch: String,
         /// The due date of the oldest past-due instalment
         overdue_since: Option<Date> = case.overdue_since.map(Date),
@@ -70,11 +70,11 @@ responses! {
 
 impl CollectionCase {
     /// Returns the loan's position in a list with this order.
-    fn cursor(&self, sort: &str) -> ListCursor {
+    fn pagination_cursor(&self, sort: &str) -> ListCursor {
         if sort == WorkListSortOrder::Amount.name() {
             return ListCursor::by_amount(self.principal.0, self.loan_id.0);
         }
-        let date = if sort == BY_DUE_DATE { self.next_due_on } else { self.overdue_since };
+        let date = if sort == SORT_BY_DUE_DATE { self.next_due_on } else { self.overdue_since };
         ListCursor::by_date(date.map_or(Day::MAX, |date| date.0), self.loan_id.0)
     }
 }
@@ -113,16 +113,17 @@ impl WorkList {
             query.days,
             (query.after, to_usize(limit)),
         );
-        Self::new(book, BY_DUE_DATE, limit, &page)
+        Self::new(book, SORT_BY_DUE_DATE, limit, &page)
     }
 
     /// Merges another shard's response to the same query, keeping one page in sort order.
-    pub(crate) fn merge(mut self, other: Self) -> Self {
+    pub(crate) fn merge_shard_page(mut self, other: Self) -> Self {
         self.loans.extend(other.loans);
-        self.loans.sort_by_key(|case| case.cursor(&self.sort));
+        self.loans.sort_by_key(|case| case.pagination_cursor(&self.sort));
         let has_more = self.next.is_some() || other.next.is_some() || self.loans.len() > to_usize(self.limit);
         self.loans.truncate(to_usize(self.limit));
-        self.next = self.loans.last().filter(|_| has_more).map(|case| case.cursor(&self.sort).to_string());
+        self.next =
+            self.loans.last().filter(|_| has_more).map(|case| case.pagination_cursor(&self.sort).to_string());
         self.total = self.total.saturating_add(other.total);
         self.business_date = earlier_date(self.business_date, other.business_date);
         self

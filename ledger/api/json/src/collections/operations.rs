@@ -1,8 +1,8 @@
 //! Parses the operations of collections, and writes them to the change feed.
 
-use crate::terms::{ObjectFields, day};
+use crate::terms::{ObjectFields, parse_date};
 use crate::write::append;
-use crate::{FieldError, FieldPath, Json, id, integer, text, write_json_string};
+use crate::{FieldError, FieldPath, Json, id, parse_integer, parse_string, write_json_string};
 use fen_book::Amount;
 use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::operations::WriteOperation;
@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 
 /// Parses the name of an officer or a branch.
 pub(super) fn parse_officer_or_branch(json: &Json, path: &FieldPath) -> Result<String, FieldError> {
-    let label = text(json, path)?.trim();
+    let label = parse_string(json, path)?.trim();
     if is_valid_label(label) {
         Ok(label.to_owned())
     } else {
@@ -31,8 +31,8 @@ pub(crate) fn parse_collection_command(
     } else if op == WriteOperation::PromiseToPay {
         CollectionAction::Promise {
             id: fields.required("id", id)?,
-            amount: Amount::new(fields.required("amount", integer)?),
-            due_on: fields.required("due_on", day)?,
+            amount: Amount::new(fields.required("amount", parse_integer)?),
+            due_on: fields.required("due_on", parse_date)?,
         }
     } else {
         CollectionAction::Remind

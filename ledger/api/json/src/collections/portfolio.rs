@@ -124,7 +124,7 @@ fn business_date(book: &Book) -> Option<Date> {
 }
 
 /// Returns the last day of the month with this [`month_number`].
-fn last_day_of_month_number(month: i32) -> Option<Day> {
+fn last_day_of_numbered_month(month: i32) -> Option<Day> {
     let next = month.checked_add(1)?;
     Day::from_ymd(next.div_euclid(12), next.rem_euclid(12).unsigned_abs() + 1, 1)?.plus_days(-1)
 }
@@ -132,7 +132,7 @@ fn last_day_of_month_number(month: i32) -> Option<Day> {
 /// Returns the figures of the requested months.
 fn monthly_portfolio_totals(book: &Book, query: &PortfolioQuery) -> Vec<CollectionsReportTotal> {
     let Some(last) = query.as_of.or(business_date(book).map(|date| date.0)) else { return Vec::new() };
-    let first = last_day_of_month_number(month_number(last).saturating_sub_unsigned(query.months))
+    let first = last_day_of_numbered_month(month_number(last).saturating_sub_unsigned(query.months))
         .unwrap_or(Day::MIN);
     book.collections().monthly_report_totals((&query.filter, query.by), (first, last), query.as_of.is_none())
 }
@@ -175,7 +175,7 @@ impl QualityRow {
         Some(row)
     }
 
-    fn accumulate(&mut self, other: &Self) {
+    fn add_row_totals(&mut self, other: &Self) {
         self.loans = self.loans.saturating_add(other.loans);
         for (sum, amount) in self.ageing.iter_mut().zip(&other.ageing) {
             add_saturating(sum, *amount);
@@ -216,7 +216,7 @@ impl PortfolioQuality {
         let mut sums: BTreeMap<GroupKey, QualityRow> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
             let key = group_key(row.ledger, &row.group, row.month_end);
-            sums.entry(key).and_modify(|sum| sum.accumulate(&row)).or_insert(row);
+            sums.entry(key).and_modify(|sum| sum.add_row_totals(&row)).or_insert(row);
         }
         Self { business_date, rows: sums.into_values().map(QualityRow::with_ratios).collect() }
     }
@@ -241,7 +241,7 @@ impl RollRow {
 impl RollRates {
     /// Calculates the report of a book.
     pub fn of(book: &Book, query: &PortfolioQuery) -> Self {
-        Self::sum(
+        Self::from_summed_rows(
             business_date(book),
             monthly_portfolio_totals(book, query).iter().filter_map(RollRow::of).collect(),
         )
@@ -249,10 +249,10 @@ impl RollRates {
 
     pub(crate) fn merge(mut self, other: Self) -> Self {
         self.rows.extend(other.rows);
-        Self::sum(earlier_date(self.business_date, other.business_date), self.rows)
+        Self::from_summed_rows(earlier_date(self.business_date, other.business_date), self.rows)
     }
 
-    fn sum(business_date: Option<Date>, rows: Vec<RollRow>) -> Self {
+    fn from_summed_rows(business_date: Option<Date>, rows: Vec<RollRow>) -> Self {
         let index = |state: &str| ROLL_RATE_STATES.iter().position(|name| *name == state).unwrap_or_default();
         let mut buckets: BTreeMap<(GroupKey, usize), BTreeMap<usize, RollRow>> = BTreeMap::new();
         for row in rows.into_iter().filter(|row| is_current_or_closed_month(row.month_end, business_date)) {
@@ -276,7 +276,7 @@ impl RollRates {
 impl VintagePoint {
     /// Returns the point of a vintage at the end of a month, from all of the vintage's figures.
     fn of(figures: &[&CollectionsReportTotal], month: i32) -> Option<Self> {
-        let (first, end) = (figures.first()?, last_day_of_month_number(month)?);
+        let (first, end) = (figures.first()?, last_day_of_numbered_month(month)?);
         let selected = |measure: Measure, is_cumulative: bool| {
             let is_counted = move |day: Day| day == end || (is_cumulative && day < end);
             figures
@@ -303,7 +303,7 @@ impl VintagePoint {
         })
     }
 
-    fn include(&mut self, other: &Self) {
+    fn add_point_totals(&mut self, other: &Self) {
         self.loans = self.loans.saturating_add(other.loans);
         add_saturating(&mut self.disbursed, other.disbursed);
         add_saturating(&mut self.principal, other.principal);
@@ -358,7 +358,7 @@ impl VintageCurves {
             rows.into_iter().filter(|row| is_current_or_closed_month(Some(row.month_end), business_date))
         {
             let key = (group_key(row.ledger, &row.group, None), row.vintage.clone(), row.months_on_book);
-            sums.entry(key).and_modify(|sum| sum.include(&row)).or_insert(row);
+            sums.entry(key).and_modify(|sum| sum.add_point_totals(&row)).or_insert(row);
         }
         let rows = sums.into_values().filter(|row| !row.is_empty());
         Self { business_date, rows: rows.map(VintagePoint::with_ratios).collect() }
@@ -384,7 +384,7 @@ mod tests {
         for (day, end) in
             [("2028-02-01", "2028-02-29"), ("2026-12-31", "2026-12-31"), ("2027-01-15", "2027-01-31")]
         {
-            assert_eq!(last_day_of_month_number(month_number(Day::parse(day).unwrap())), Day::parse(end));
+            assert_eq!(last_day_of_numbered_month(month_number(Day::parse(day).unwrap())), Day::parse(end));
         }
     }
 }

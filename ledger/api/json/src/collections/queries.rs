@@ -3,8 +3,8 @@
 use super::operations::parse_officer_or_branch;
 use crate::line::{Field, field_values};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
-use crate::terms::day;
-use crate::{FieldError, FieldPath, Json, id, integer, parse_id, text, write_json_string};
+use crate::terms::parse_date;
+use crate::{FieldError, FieldPath, Json, id, parse_id, parse_integer, parse_string, write_json_string};
 use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkListSortOrder};
 use fen_terms::Day;
 
@@ -88,7 +88,7 @@ fn parse_optional_field<T>(
 
 /// Parses a number up to `max`. An absent field is zero.
 fn parse_bounded(json: Option<&Json>, name: &str, max: u32) -> Result<u32, FieldError> {
-    let number = parse_optional_field(json, name, integer::<u32>)?.unwrap_or_default();
+    let number = parse_optional_field(json, name, parse_integer::<u32>)?.unwrap_or_default();
     if number <= max {
         Ok(number)
     } else {
@@ -112,11 +112,11 @@ fn parse_loan_filter([products, officer, branch]: [Option<&Json>; 3]) -> Result<
 }
 
 fn parse_cursor(json: &Json, path: &FieldPath) -> Result<ListCursor, FieldError> {
-    text(json, path)?.parse().map_err(|reason: String| path.error(reason))
+    parse_string(json, path)?.parse().map_err(|reason: String| path.error(reason))
 }
 
 fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, FieldError> {
-    let name = text(json, path)?;
+    let name = parse_string(json, path)?;
     WorkListSortOrder::ALL
         .into_iter()
         .find(|sort| sort.name() == name)
@@ -124,13 +124,13 @@ fn parse_sort_order(json: &Json, path: &FieldPath) -> Result<WorkListSortOrder, 
 }
 
 fn parse_group_by(json: &Json, path: &FieldPath) -> Result<GroupBy, FieldError> {
-    let name = text(json, path)?;
+    let name = parse_string(json, path)?;
     let found = GroupBy::ALL.into_iter().find(|by| by.name() == name);
     found.ok_or_else(|| path.error("must be total, product, officer or branch"))
 }
 
 fn parse_month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
-    Some(day(json, path)?)
+    Some(parse_date(json, path)?)
         .filter(|day| day.is_month_end())
         .ok_or_else(|| path.error("must be the last day of a month"))
 }
@@ -156,7 +156,7 @@ fn format_filter_fields(filter: &LoanFilter, further: &[(&str, Option<String>)])
 }
 
 impl ReportRequest for WorkListQuery {
-    const FORM: ReportParameters = ReportParameters::Query(&[
+    const PARAMETERS: ReportParameters = ReportParameters::Query(&[
         PRODUCTS_PARAMETER,
         OFFICER_PARAMETER,
         BRANCH_PARAMETER,
@@ -168,7 +168,7 @@ impl ReportRequest for WorkListQuery {
         CURSOR_PARAMETER,
     ]);
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         let names = [
             "product_ids",
             "officer",
@@ -185,8 +185,9 @@ impl ReportRequest for WorkListQuery {
         Ok(Self {
             filter: parse_loan_filter([products, officer, branch])?,
             days_min: parse_bounded(days_min, "days_min", u32::MAX)?,
-            days_max: parse_optional_field(days_max, "days_max", integer::<u32>)?,
-            amount_min: parse_optional_field(amount_min, "amount_min", integer::<u64>)?.unwrap_or_default(),
+            days_max: parse_optional_field(days_max, "days_max", parse_integer::<u32>)?,
+            amount_min: parse_optional_field(amount_min, "amount_min", parse_integer::<u64>)?
+                .unwrap_or_default(),
             sort: parse_optional_field(sort, "sort", parse_sort_order)?.unwrap_or_default(),
             limit: parse_bounded(limit, "limit", PAGE_LOANS_MAX)?,
             after: parse_optional_field(after, "after", parse_cursor)?,
@@ -207,7 +208,7 @@ impl ReportRequest for WorkListQuery {
 }
 
 impl ReportRequest for LoansDueSoonQuery {
-    const FORM: ReportParameters = ReportParameters::Query(&[
+    const PARAMETERS: ReportParameters = ReportParameters::Query(&[
         PRODUCTS_PARAMETER,
         OFFICER_PARAMETER,
         BRANCH_PARAMETER,
@@ -220,7 +221,7 @@ impl ReportRequest for LoansDueSoonQuery {
         CURSOR_PARAMETER,
     ]);
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         let [products, officer, branch, days, limit, after] =
             field_values(fields, ["product_ids", "officer", "branch", "days", "limit", "after"])?;
         Ok(Self {
@@ -242,7 +243,7 @@ impl ReportRequest for LoansDueSoonQuery {
 }
 
 impl ReportRequest for PortfolioQuery {
-    const FORM: ReportParameters = ReportParameters::Query(&[
+    const PARAMETERS: ReportParameters = ReportParameters::Query(&[
         PRODUCTS_PARAMETER,
         OFFICER_PARAMETER,
         BRANCH_PARAMETER,
@@ -251,7 +252,7 @@ impl ReportRequest for PortfolioQuery {
         QueryParameter::new("months", "u16:0..600", "The number of earlier month-ends to include"),
     ]);
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         let [products, officer, branch, by, as_of, months] =
             field_values(fields, ["product_ids", "officer", "branch", "by", "as_of", "months"])?;
         Ok(Self {

@@ -1,9 +1,9 @@
 //! Parses the operations on takings loans and security, and writes their fields to the change feed.
 
 use crate::fields::parse_each;
-use crate::terms::{ObjectFields, day, percent};
+use crate::terms::{ObjectFields, parse_date, parse_percent};
 use crate::write::append;
-use crate::{FieldError, FieldPath, Json, id, integer, list, parse_minor_units, text};
+use crate::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_minor_units, parse_string};
 use fen_book::loan::money::MONEY_MAX;
 use fen_book::microfinance::{
     CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction as Action, MicrofinanceStatus,
@@ -73,15 +73,15 @@ fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError
     let terms = TakingsTerms {
         amount: Amount::new(fields.required("amount", parse_minor_units)?),
         fee: Amount::new(fields.required("fee", parse_minor_units)?),
-        share: fields.required("share", percent)?,
-        final_on: fields.required("final_on", day)?,
+        share: fields.required("share", parse_percent)?,
+        final_on: fields.required("final_on", parse_date)?,
         minimum: Amount::new(minimum.unwrap_or(0)),
-        period_days: fields.optional("period_days", integer)?.unwrap_or(30),
+        period_days: fields.optional("period_days", parse_integer)?.unwrap_or(30),
         yearly_takings: Amount::new(fields.optional("yearly_takings", parse_minor_units)?.unwrap_or(0)),
-        year_days: fields.optional("year_days", integer)?.unwrap_or(365),
-        sale_code: fields.optional("sale_code", integer)?.unwrap_or(0),
+        year_days: fields.optional("year_days", parse_integer)?.unwrap_or(365),
+        sale_code: fields.optional("sale_code", parse_integer)?.unwrap_or(0),
     };
-    let divisor: Option<u16> = fields.optional("minimum_divisor", integer)?;
+    let divisor: Option<u16> = fields.optional("minimum_divisor", parse_integer)?;
     if divisor.is_some_and(|divisor| divisor == 0 || minimum.is_some()) {
         return Err(fields
             .path_of("minimum_divisor")
@@ -99,7 +99,7 @@ fn parse_takings_terms(fields: &ObjectFields) -> Result<TakingsTerms, FieldError
 }
 
 fn parse_cover_policy(fields: &ObjectFields) -> Result<ProvisionCoverPolicy, FieldError> {
-    let weight = |name: &str| match fields.optional(name, percent)? {
+    let weight = |name: &str| match fields.optional(name, parse_percent)? {
         Some(weight) if weight.exceeds_hundred() => Err(fields.path_of(name).error("must be at most 100")),
         weight => Ok(weight.unwrap_or(Percent::ZERO)),
     };
@@ -111,7 +111,7 @@ fn parse_cover_policy(fields: &ObjectFields) -> Result<ProvisionCoverPolicy, Fie
 }
 
 fn parse_collateral_kind(json: &Json, path: &FieldPath) -> Result<CollateralKind, FieldError> {
-    let name = text(json, path)?;
+    let name = parse_string(json, path)?;
     CollateralKind::from_name(name).ok_or_else(|| {
         let names: Vec<&str> = CollateralKind::ALL.iter().map(|kind| kind.name()).collect();
         path.error(format!("'{name}' is not one of {}", names.join(", ")))
@@ -119,7 +119,7 @@ fn parse_collateral_kind(json: &Json, path: &FieldPath) -> Result<CollateralKind
 }
 
 fn parse_group_members(json: &Json, path: &FieldPath) -> Result<Vec<AccountId>, FieldError> {
-    if list(json, path)?.len() >= GROUP_MEMBERS_MAX {
+    if expect_list(json, path)?.len() >= GROUP_MEMBERS_MAX {
         return Err(
             path.error(format!("a group has at most {GROUP_MEMBERS_MAX} members, including its leader"))
         );

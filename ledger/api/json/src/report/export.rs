@@ -50,7 +50,7 @@ pub const ACCOUNT_COLUMNS: [&str; 12] = [
 pub const LIMIT_COLUMN: &str = "limit";
 
 /// Returns the name of the record's kind.
-pub fn kind(line: &ExportLine) -> &'static str {
+pub fn record_kind_name(line: &ExportLine) -> &'static str {
     RecordKind::of(&line.record).name()
 }
 
@@ -60,7 +60,7 @@ pub fn transfer_row(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.
     [
         line.number.to_string(),
         record.id.to_string(),
-        kind(line).to_owned(),
+        record_kind_name(line).to_owned(),
         record.debit_account_id.to_string(),
         record.credit_account_id.to_string(),
         record.amount.get().to_string(),

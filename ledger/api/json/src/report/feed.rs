@@ -30,8 +30,10 @@ pub fn write_change_line(out: &mut String, position: &str, change: &Change) {
     write_json_string(out, position);
     append!(out, ",\"change\":\"{kind}\",\"{field}\":");
     match change {
-        Change::Opened(account) => account.write(out),
-        Change::Transfer(record) | Change::Expired(record) | Change::Burned(record) => record.write(out),
+        Change::Opened(account) => account.append_json(out),
+        Change::Transfer(record) | Change::Expired(record) | Change::Burned(record) => {
+            record.append_json(out);
+        }
         Change::Applied(non_money) => write_non_money(out, non_money),
     }
     out.push_str("}\n");

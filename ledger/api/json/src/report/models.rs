@@ -142,7 +142,7 @@ impl ModelReport {
     }
 
     /// Returns whether the score measures risk, so that lower is better.
-    pub fn is_risk(&self) -> bool {
+    pub fn is_risk_score(&self) -> bool {
         self.scale == ScoreScale::Probability.name()
     }
 }
@@ -200,7 +200,7 @@ fn population_stability_index(months: &[MonthReport]) -> Option<String> {
 mod tests {
     use super::*;
 
-    fn month(name: &str, scores: &[(i64, u64)]) -> MonthReport {
+    fn sample_month_report(name: &str, scores: &[(i64, u64)]) -> MonthReport {
         let approved = scores.iter().map(|(_, count)| count).sum();
         let scores = scores.iter().copied().collect();
         MonthReport { month: name.to_owned(), approved, referred: 0, refused: 0, scores }
@@ -208,18 +208,26 @@ mod tests {
 
     #[test]
     fn drift_measures_a_change_in_applicants() {
-        let before = month("2026-02", &[(1, 100), (2, 100)]);
+        let before = sample_month_report("2026-02", &[(1, 100), (2, 100)]);
         assert_eq!(
-            population_stability_index(&[before.clone(), month("2026-03", &[(1, 50), (2, 50)])]).unwrap(),
+            population_stability_index(&[
+                before.clone(),
+                sample_month_report("2026-03", &[(1, 50), (2, 50)])
+            ])
+            .unwrap(),
             "0.000"
         );
         // Calculated by hand: (0.7 - 0.5) ln(0.7 / 0.5) + (0.3 - 0.5) ln(0.3 / 0.5), with 0.5 added to the
         // count of each band.
         assert_eq!(
-            population_stability_index(&[before.clone(), month("2026-03", &[(1, 70), (2, 30)])]).unwrap(),
+            population_stability_index(&[
+                before.clone(),
+                sample_month_report("2026-03", &[(1, 70), (2, 30)])
+            ])
+            .unwrap(),
             "0.166"
         );
-        assert_eq!(population_stability_index(&[before, month("2026-03", &[(1, 99)])]), None);
+        assert_eq!(population_stability_index(&[before, sample_month_report("2026-03", &[(1, 99)])]), None);
         assert_eq!(population_stability_index(&[]), None);
     }
 
@@ -240,11 +248,13 @@ mod tests {
             first_time_borrowers: LoansReport::default(),
             drift: None,
         };
-        let one = report(1, vec![month("2026-03", &[(1, 3)])]);
+        let one = report(1, vec![sample_month_report("2026-03", &[(1, 3)])]);
         let text = serde_json::to_string(&one).unwrap();
         assert_eq!(serde_json::from_str::<ModelReport>(&text).unwrap(), one);
-        let others =
-            [report(1, vec![month("2026-02", &[(1, 3)])]), report(0, vec![month("2026-03", &[(0, 3)])])];
+        let others = [
+            report(1, vec![sample_month_report("2026-02", &[(1, 3)])]),
+            report(0, vec![sample_month_report("2026-03", &[(0, 3)])]),
+        ];
         let joined = merge_shard_reports([one].into_iter().chain(others));
         assert_eq!(joined.len(), 1);
         let months: Vec<_> =

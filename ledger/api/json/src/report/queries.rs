@@ -14,7 +14,7 @@ use crate::collections::{
     VintageCurves, WorkList, WorkListQuery,
 };
 use crate::decisions::DecisionResponse;
-use crate::line::{Field, field_values, parse_lookup_ids, single_field};
+use crate::line::{Field, field_values, only_field_value, parse_lookup_ids};
 use crate::loan_queries::{
     LoanPreviewResponse, LoanQuoteResponse, PayoffQuoteRequest, ReschedulePreviewRequest,
 };
@@ -24,7 +24,7 @@ use crate::receivables::ReceivableResponse;
 use crate::reply::{RawJson, to_json};
 use crate::report_request::{ReportParameters, ReportRequest};
 use crate::responses::HasSchema;
-use crate::{FieldError, FieldPath, id, object, parse, required, text};
+use crate::{FieldError, FieldPath, expect_object, id, parse, parse_string, require_field};
 use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, Book};
 use serde::{Deserialize, Serialize};
@@ -131,14 +131,14 @@ macro_rules! reports {
 
         impl Report {
             /// The operation names of all reports.
-            pub const OPS: &'static [&'static str] = &[$($op),*];
+            pub const OPERATION_NAMES: &'static [&'static str] = &[$($op),*];
 
             /// The REST routes of all reports.
-            pub const ROUTES: &'static [ReportRoute] = &[$(ReportRoute {
+            pub const REST_ROUTES: &'static [ReportRoute] = &[$(ReportRoute {
                 op: $op,
                 path: $path,
                 description: concat!($($doc),+),
-                form: <$type as ReportRequest>::FORM,
+                form: <$type as ReportRequest>::PARAMETERS,
                 schema: <$found as HasSchema>::schema,
             }),*];
 
@@ -157,9 +157,9 @@ macro_rules! reports {
             }
 
             /// Returns the requested ids.
-            pub fn ids(&self) -> Vec<String> {
+            pub fn requested_ids(&self) -> Vec<String> {
                 match self {
-                    $(Self::$name($request) => $request.ids(),)*
+                    $(Self::$name($request) => $request.requested_ids(),)*
                 }
             }
 
@@ -167,14 +167,14 @@ macro_rules! reports {
             /// queried.
             pub fn routing_account(&self) -> Option<AccountId> {
                 match self {
-                    $(Self::$name($request) => $request.account().filter(|_| $merge.is_home_shard_only),)*
+                    $(Self::$name($request) => $request.routing_account().filter(|_| $merge.is_home_shard_only),)*
                 }
             }
 
             /// Parses the fields of a request line. Returns `None` if `op` is not a report.
-            pub(crate) fn read(op: &str, fields: &[Field]) -> Option<Result<Self, FieldError>> {
+            pub(crate) fn parse_request_fields(op: &str, fields: &[Field]) -> Option<Result<Self, FieldError>> {
                 match op {
-                    $($op => Some(<$type>::read(fields).map(Self::$name)),)*
+                    $($op => Some(<$type>::parse_request_fields(fields).map(Self::$name)),)*
                     _ => None,
                 }
             }
@@ -190,7 +190,7 @@ macro_rules! reports {
             /// Splits the request into several, each with a bounded number of ids.
             pub fn split_by_ids(self, ids_max: usize) -> Vec<Self> {
                 match self {
-                    $(Self::$name($request) => $request.split(ids_max).into_iter().map(Self::$name).collect(),)*
+                    $(Self::$name($request) => $request.split_by_ids(ids_max).into_iter().map(Self::$name).collect(),)*
                 }
             }
 
@@ -253,11 +253,11 @@ reports! {
 
     /// The amount that settles a loan on the business date or a later date.
     "quote_loan" "/v1/loans/{what}/quote" Loan
-    LoanQuote(request: PayoffQuoteRequest) -> LoanQuoteResponse, MERGE_BY_ID, |book| vec![request.evaluate(book)];
+    LoanQuote(request: PayoffQuoteRequest) -> LoanQuoteResponse, MERGE_BY_ID, |book| vec![request.compute_quote(book)];
 
     /// A loan as a rescheduling would leave it. Nothing is changed.
     "preview_reschedule" "/v1/loans/{what}/preview" Loan
-    LoanPreview(request: ReschedulePreviewRequest) -> LoanPreviewResponse, MERGE_BY_ID, |book| vec![request.evaluate(book)];
+    LoanPreview(request: ReschedulePreviewRequest) -> LoanPreviewResponse, MERGE_BY_ID, |book| vec![request.compute_preview(book)];
 
     /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
@@ -303,14 +303,14 @@ reports! {
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
-    DepositProducts(no_parameters: ()) -> DepositProductResponse, NEWEST_VERSION, |book| {
+    DepositProducts(no_parameters: ()) -> DepositProductResponse, MERGE_KEEPING_NEWEST_VERSION, |book| {
         convert_to_results(&book.deposit_products())
     };
 
     /// Loans that need attention: past due, or restructured and under observation. Most overdue first, at
     /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
-    LoansToWatch(no_parameters: ()) -> LoanSummary, CONCATENATE, |book| {
+    LoansToWatch(no_parameters: ()) -> LoanSummary, MERGE_BY_CONCATENATION, |book| {
         lookup_each(&book.loans().watch_list(book.accounts(), LIST_ENTRIES_MAX), |id| {
             book.loans().view(*id, book.accounts())
         })
@@ -319,7 +319,7 @@ reports! {
     /// Applications that were referred for manual review and are still undecided. Newest first, at most 100
     /// per shard.
     "lookup_referred" "/v1/referred-decisions" Decision
-    ReferredDecisions(no_parameters: ()) -> DecisionResponse, CONCATENATE, |book| {
+    ReferredDecisions(no_parameters: ()) -> DecisionResponse, MERGE_BY_CONCATENATION, |book| {
         lookup_each(&book.decisions().referred(LIST_ENTRIES_MAX), |id| book.decisions().get(*id))
     };
 
@@ -331,7 +331,7 @@ reports! {
 
     /// The receivables of which an account is the debtor, a current holder or a former holder.
     "get_account_receivables" "/v1/accounts/{id}/receivables" Account
-    AccountReceivables(account: AccountId) -> ReceivableResponse, CONCATENATE, |book| {
+    AccountReceivables(account: AccountId) -> ReceivableResponse, MERGE_BY_CONCATENATION, |book| {
         convert_to_results(&book.receivables_of(*account))
     };
 
@@ -384,10 +384,10 @@ impl Report {
     /// Returns an error if the line does not request a report that this release supports.
     pub fn from_line(line: &str) -> Result<Self, FieldError> {
         let json = parse(line).map_err(|error| FieldPath::Root.error(error.to_string()))?;
-        let fields = object(&json, &FieldPath::Root)?;
-        let op = required(fields.iter().find(|(name, _)| name == "op"), &FieldPath::Root, "op")?;
+        let fields = expect_object(&json, &FieldPath::Root)?;
+        let op = require_field(fields.iter().find(|(name, _)| name == "op"), &FieldPath::Root, "op")?;
         let path = FieldPath::Root.field("op");
-        Self::read(text(&op.1, &path)?, fields)
+        Self::parse_request_fields(parse_string(&op.1, &path)?, fields)
             .unwrap_or_else(|| Err(path.error("is not a report that this node supports")))
     }
 }
@@ -424,7 +424,7 @@ struct MergeStrategy {
 /// For each requested id, takes the result of the shard that found it.
 const MERGE_BY_ID: MergeStrategy = MergeStrategy { merge: merge_by_id, is_home_shard_only: false };
 /// Concatenates the results of all shards.
-const CONCATENATE: MergeStrategy =
+const MERGE_BY_CONCATENATION: MergeStrategy =
     MergeStrategy { merge: concatenate_found_results, is_home_shard_only: false };
 /// Uses only the results of the account's home shard.
 const HOME_SHARD_ONLY: MergeStrategy =
@@ -433,11 +433,13 @@ const HOME_SHARD_ONLY: MergeStrategy =
 const MERGE_BY_MODEL: MergeStrategy = MergeStrategy { merge: merge_by_model, is_home_shard_only: false };
 /// Takes the newest version of each product. Every shard has all products, except for a version that is still
 /// propagating.
-const NEWEST_VERSION: MergeStrategy =
+const MERGE_KEEPING_NEWEST_VERSION: MergeStrategy =
     MergeStrategy { merge: keep_newest_versions, is_home_shard_only: false };
 /// Merges the shards' sorted pages of loans, and keeps as many as fit on one page.
-const MERGE_BY_CURSOR: MergeStrategy =
-    MergeStrategy { merge: |parts| merge_single_results(parts, WorkList::merge), is_home_shard_only: false };
+const MERGE_BY_CURSOR: MergeStrategy = MergeStrategy {
+    merge: |parts| merge_single_results(parts, WorkList::merge_shard_page),
+    is_home_shard_only: false,
+};
 /// Sums the matching portfolio quality rows of all shards.
 const SUM_QUALITY: MergeStrategy = MergeStrategy {
     merge: |parts| merge_single_results(parts, PortfolioQuality::merge),
@@ -504,9 +506,9 @@ fn keep_newest_versions(parts: ShardDocuments) -> serde_json::Result<Vec<Option<
 }
 
 impl ReportRequest for () {
-    const FORM: ReportParameters = ReportParameters::Nothing;
+    const PARAMETERS: ReportParameters = ReportParameters::Nothing;
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         field_values(fields, []).map(|[]| ())
     }
 
@@ -516,9 +518,9 @@ impl ReportRequest for () {
 }
 
 impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
-    const FORM: ReportParameters = ReportParameters::Ids;
+    const PARAMETERS: ReportParameters = ReportParameters::Ids;
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
         parse_lookup_ids(fields, I::from)
     }
 
@@ -527,31 +529,31 @@ impl<I: From<u128> + Display + Copy> ReportRequest for Vec<I> {
         format!(",\"ids\":[{}]", ids.join(","))
     }
 
-    fn split(self, ids_max: usize) -> Vec<Self> {
+    fn split_by_ids(self, ids_max: usize) -> Vec<Self> {
         self.chunks(ids_max).map(<[I]>::to_vec).collect()
     }
 
-    fn ids(&self) -> Vec<String> {
+    fn requested_ids(&self) -> Vec<String> {
         self.iter().map(ToString::to_string).collect()
     }
 }
 
 impl ReportRequest for AccountId {
-    const FORM: ReportParameters = ReportParameters::Account;
+    const PARAMETERS: ReportParameters = ReportParameters::Account;
 
-    fn read(fields: &[Field]) -> Result<Self, FieldError> {
-        id(single_field(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
+    fn parse_request_fields(fields: &[Field]) -> Result<Self, FieldError> {
+        id(only_field_value(fields, "account_id")?, &FieldPath::Root.field("account_id")).map(Self::new)
     }
 
     fn to_json_fields(&self) -> String {
         format!(",\"account_id\":\"{self}\"")
     }
 
-    fn ids(&self) -> Vec<String> {
+    fn requested_ids(&self) -> Vec<String> {
         vec![self.to_string()]
     }
 
-    fn account(&self) -> Option<AccountId> {
+    fn routing_account(&self) -> Option<AccountId> {
         Some(*self)
     }
 }
@@ -610,7 +612,7 @@ mod tests {
             }),
             Report::Vintages(PortfolioQuery::default()),
         ];
-        assert!(reports.iter().map(Report::op).eq(Report::OPS.iter().copied()));
+        assert!(reports.iter().map(Report::op).eq(Report::OPERATION_NAMES.iter().copied()));
         for report in reports {
             assert_eq!(Report::from_line(&report.to_request_line()), Ok(report));
         }

@@ -42,7 +42,7 @@ responses! {
 
 /// Formats a page of matching transfers, the cursor of the next page, and any errors from reading the
 /// history.
-pub fn transfer_page(found: &FoundTransfers, next: Option<&str>) -> String {
+pub fn format_transfer_page(found: &FoundTransfers, next: Option<&str>) -> String {
     to_json(&TransferPageResponse {
         transfers: found.transfers.to_response(),
         next: next.map(str::to_owned),
@@ -51,7 +51,7 @@ pub fn transfer_page(found: &FoundTransfers, next: Option<&str>) -> String {
 }
 
 /// Formats a page of matching accounts and the cursor of the next page.
-pub fn account_page(found: &[Account], next: Option<&str>) -> String {
+pub fn format_account_page(found: &[Account], next: Option<&str>) -> String {
     let accounts = found.iter().map(AccountResponse::from).collect();
     to_json(&AccountPageResponse { accounts, next: next.map(str::to_owned) })
 }

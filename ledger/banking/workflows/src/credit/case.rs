@@ -5,7 +5,10 @@ use fen_credit::{
     ConsentedRecord, FeatureErrorKind as WrongFeature, FeatureInput, FeatureReader, Features, InvalidFeature,
     Policy,
 };
-use fen_json::{FieldError, FieldPath, Json, boolean, list, parse, parse_minor_units, text, unknown_field};
+use fen_json::{
+    FieldError, FieldPath, Json, expect_list, parse, parse_boolean, parse_minor_units, parse_string,
+    unknown_field,
+};
 use fen_terms::Money;
 use serde::Serialize;
 use std::borrow::Cow;
@@ -141,7 +144,7 @@ pub fn parse_application(
         .map_err(|error| line_error(root.error(format!("not UTF-8 after byte {}", error.valid_up_to()))))?;
     let json = parse(text).map_err(|error| line_error(root.error(error.to_string())))?;
     let Json::Object(fields) = &json else {
-        return Err(line_error(root.error(format!("must be an object, not {}", json.kind()))));
+        return Err(line_error(root.error(format!("must be an object, not {}", json.type_name()))));
     };
     from_fields(fields, number, reader, context)
 }
@@ -192,11 +195,11 @@ fn parse_envelope<'j>(fields: &'j [Field]) -> Result<ApplicationEnvelope<'j>, Fi
             "customer" => envelope.customer = Some(parse_external_id(value, &field)?),
             "account" => envelope.account = Some(fen_json::id(value, &field)?),
             "amount" => envelope.amount = Some(parse_amount(value, &field)?),
-            "first_time_borrower" => envelope.first_time_borrower = Some(boolean(value, &field)?),
+            "first_time_borrower" => envelope.first_time_borrower = Some(parse_boolean(value, &field)?),
             "shared" => {
-                let records = list(value, &field)?.iter().enumerate();
+                let records = expect_list(value, &field)?.iter().enumerate();
                 envelope.records = records
-                    .map(|(index, json)| text(json, &field.element(index)))
+                    .map(|(index, json)| parse_string(json, &field.element(index)))
                     .collect::<Result<_, _>>()?;
                 if envelope.records.len() > SHARED_MAX {
                     return Err(field.error(format!("at most {SHARED_MAX} records are accepted")));
