@@ -447,10 +447,10 @@ type CollectionCase struct {
 
 	Ledger int64 `json:"ledger"`
 
-	// Empty if the loan has none.
+	// The name, or empty if none is assigned to the loan.
 	Officer string `json:"officer"`
 
-	// Empty if the loan has none.
+	// The name, or empty if none is assigned to the loan.
 	Branch string `json:"branch"`
 
 	// The due date of the oldest past-due instalment.
@@ -1712,6 +1712,9 @@ type Loan struct {
 
 	// The annualised cost, including all fees.
 	AnnualCost Decimal `json:"annual_cost,omitempty"`
+
+	// Whether day-end collects amounts due from the borrower's account.
+	AutoDebit *bool `json:"auto_debit,omitempty"`
 
 	GivenUp *ComponentAmounts `json:"given_up,omitempty"`
 

@@ -1492,9 +1492,9 @@ export interface CollectionCase {
   account_id: bigint;
   product_id: bigint;
   ledger: number;
-  /** Empty if the loan has none. */
+  /** The name, or empty if none is assigned to the loan. */
   officer: string;
-  /** Empty if the loan has none. */
+  /** The name, or empty if none is assigned to the loan. */
   branch: string;
   /** The due date of the oldest past-due instalment. */
   overdue_since: IsoDate | null;
@@ -2429,6 +2429,8 @@ export interface Loan {
   instalments: Instalment[];
   /** The annualised cost, including all fees. */
   annual_cost: Decimal | null;
+  /** Whether day-end collects amounts due from the borrower's account. */
+  auto_debit?: boolean | null;
   given_up?: ComponentAmounts | null;
   given_up_on?: IsoDate | null;
   /** The margin over the reference rate, in percentage points. It may be negative. */

@@ -38,7 +38,7 @@ pub(crate) fn parse_credit_decision(fields: &ObjectFields) -> Result<CreditDecis
         annual_rate: fields.optional("annual_rate", parse_percent)?,
         periods: fields.optional("periods", parse_integer)?,
         shared: fields.optional("shared", parse_shared_records)?.unwrap_or_default(),
-        sandbox: fields.optional("sandbox", parse_sandbox)?,
+        sandbox: fields.optional("sandbox", parse_model_trial_limits)?,
     })
 }
 
@@ -90,7 +90,7 @@ fn parse_shared_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecor
     records.iter().enumerate().map(record).collect()
 }
 
-fn parse_sandbox(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
+fn parse_model_trial_limits(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
     let fields = ObjectFields::of(json, path, &["approvals", "amount", "last_day"])?;
     Ok(Sandbox {
         approvals: fields.required("approvals", parse_integer)?,

@@ -1475,9 +1475,9 @@ class CollectionCase:
     product_id: Id
     ledger: int
     officer: str
-    """Empty if the loan has none."""
+    """The name, or empty if none is assigned to the loan."""
     branch: str
-    """Empty if the loan has none."""
+    """The name, or empty if none is assigned to the loan."""
     overdue_since: datetime.date | None
     """The due date of the oldest past-due instalment."""
     days_past_due: int
@@ -2489,6 +2489,8 @@ class Loan:
     instalments: list[Instalment]
     annual_cost: Decimal | None
     """The annualised cost, including all fees."""
+    auto_debit: bool | None = None
+    """Whether day-end collects amounts due from the borrower's account."""
     given_up: ComponentAmounts | None = None
     given_up_on: datetime.date | None = None
     margin: Decimal | None = None

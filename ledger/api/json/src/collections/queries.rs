@@ -135,7 +135,7 @@ fn parse_month_end(json: &Json, path: &FieldPath) -> Result<Day, FieldError> {
         .ok_or_else(|| path.error("must be the last day of a month"))
 }
 
-/// Formats a filter and further fields, each as a string.
+/// Formats the loan filter and the other parameters of a query as JSON fields with string values. Omits unset ones.
 fn format_filter_fields(filter: &LoanFilter, further: &[(&str, Option<String>)]) -> String {
     let joined = |ids: &Vec<u128>| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     let selection = [

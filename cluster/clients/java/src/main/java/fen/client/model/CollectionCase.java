@@ -8,8 +8,8 @@ import java.util.List;
 
 /**
  * A loan as a collector sees it.
- * @param officer Empty if the loan has none.
- * @param branch Empty if the loan has none.
+ * @param officer The name, or empty if none is assigned to the loan.
+ * @param branch The name, or empty if none is assigned to the loan.
  * @param overdueSince The due date of the oldest past-due instalment. May be null.
  * @param overdue The past-due amount, with fees and penalties.
  * @param principal The outstanding principal.

@@ -16,6 +16,7 @@ import java.util.List;
  * @param owner The buyer, if the loan was sold. May be null.
  * @param balances The outstanding amounts, including future interest.
  * @param annualCost The annualised cost, including all fees. May be null.
+ * @param autoDebit Whether day-end collects amounts due from the borrower's account. May be null.
  * @param givenUp May be null.
  * @param givenUpOn May be null.
  * @param margin The margin over the reference rate, in percentage points. It may be negative. May be null.
@@ -59,6 +60,7 @@ public record Loan(
         BigInteger collateral,
         List<Instalment> instalments,
         @Wire("annual_cost") BigDecimal annualCost,
+        @Wire("auto_debit") Boolean autoDebit,
         @Wire("given_up") ComponentAmounts givenUp,
         @Wire("given_up_on") LocalDate givenUpOn,
         BigDecimal margin,
