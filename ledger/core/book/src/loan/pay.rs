@@ -416,12 +416,24 @@ impl LoanLifecycle<'_> {
     fn interest_to_date(&self, on: Day) -> (Option<usize>, Money) {
         let Some(index) = self.current_instalment_index(on) else { return (None, Money::ZERO) };
         let Some(row) = self.rows.get(index) else { return (None, Money::ZERO) };
+        if self.has_stopped_billing(index) {
+            return (Some(index), Money::ZERO);
+        }
         // Once an instalment is paid in advance, later instalments carry the interest for its remaining days.
         // Earlier behaviour versions charged that interest again.
         let is_carried_forward = self.contract.interest_on == InterestOn::Balance
             && self.contract.behaviour.bills_deferred_interest_once();
         let paid = if is_carried_forward { self.interest_paid_from(index) } else { row.paid.interest };
         (Some(index), (self.instalment_interest_to(index, on) - paid).or_zero())
+    }
+
+    /// Returns whether no instalment from `index` on can bill interest. A charge-off freezes the schedule, so only a
+    /// payment to an open instalment bills it.
+    fn has_stopped_billing(&self, index: usize) -> bool {
+        self.charged_off.is_some()
+            && self.contract.interest_on == InterestOn::Balance
+            && self.event_behaviour.keeps_settlement_final()
+            && self.rows.iter().skip(index).all(|row| row.kind != RowKind::Instalment || row.is_settled())
     }
 
     /// Returns the current instalment and the interest that settlement on a date collects from it. This is

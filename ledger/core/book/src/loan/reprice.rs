@@ -89,12 +89,11 @@ impl LoanLifecycle<'_> {
             return;
         }
         let follows_schedule = self.contract.interest_on == InterestOn::Schedule && !self.is_interest_fixed();
-        let Some(row) = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index)) else {
-            return;
-        };
+        let Some(index) = self.current_instalment_index(on) else { return };
+        let Some(row) = self.rows.get(index) else { return };
         self.fixed_subsidies.remove(&row.key);
         if follows_schedule && row.from < on {
-            (row.from, row.interest_settled) = (on, row.due.interest - row.interest_carried);
+            self.freeze_interest_before(index, on, row.due.interest - row.interest_carried);
         }
     }
 

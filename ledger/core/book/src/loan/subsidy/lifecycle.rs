@@ -5,6 +5,7 @@ use crate::loan::contract::SettlementDay;
 use crate::loan::conversion::from_schedule_money;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
+use crate::loan::owed::principal_settled_early;
 use crate::loan::rational::{integer_to_rational, money_to_rational, ratio, round_down};
 use crate::loan::row::{Row, RowKind};
 use fen_terms::Day;
@@ -70,7 +71,7 @@ impl LoanLifecycle<'_> {
             let accrues =
                 |row: &Row| fixed_rate.is_some() && row.kind == RowKind::Prepayment && row.due_on == from;
             let repaid = self.rows.iter().filter(|row| row.due_on <= from && !accrues(row));
-            let repaid = repaid.map(Row::principal_scheduled);
+            let repaid = repaid.map(Row::principal_scheduled).chain([self.settled_before_redraw(from)]);
             // At least one minor unit, so that the rates decide if nothing is scheduled.
             let principal = (drawn.sum::<Money>() - repaid.sum::<Money>()).max(Money::new(1));
             let weight = ratio(rate.percent.numerator(), rate.percent.denominator())
@@ -80,6 +81,17 @@ impl LoanLifecycle<'_> {
             total += weight;
         }
         if total.is_zero() { total } else { subsidised / total }
+    }
+
+    /// Returns the principal due after a day that bears no interest on it, because it was settled before a further draw.
+    fn settled_before_redraw(&self, day: Day) -> Money {
+        if self.contract.settlement_day == SettlementDay::BearsToNextDueDay {
+            return Money::ZERO;
+        }
+        let mut redrawn = self.settlements.iter().rev().skip(usize::from(self.is_settled_early));
+        let Some((_, principal)) = redrawn.find(|(on, _)| *on <= day) else { return Money::ZERO };
+        let later = self.rows.iter().filter(|row| row.due_on > day);
+        later.map(|row| principal_settled_early(principal, row.key)).sum()
     }
 
     /// Fixes the subsidy of everything billed by a day, before the rate or the schedule changes.
