@@ -112,6 +112,8 @@ rules! {
     honours_interest_grace since SIXTH;
     /// A further draw changes no instalment that is past, and accrues fixed interest only from its own date.
     keeps_past_days_when_drawing since SIXTH;
+    /// A backdated draw or rescheduling gets the subsidy that its plan needed then, even if later events need less.
+    allows_subsidy_of_backdated_plan since SIXTH;
     /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one
     /// bills the interest that instalments paid in advance have left unbilled.
     fixes_billed_instalments since SIXTH;

@@ -431,12 +431,18 @@ impl Loans {
         };
         let mut unbounded = loan.contract.clone();
         unbounded.subsidy_room = Money::from_minor(super::money::MONEY_MAX);
-        let planned =
-            LoanLifecycle::fold_with_behaviours(&unbounded, &loan.events, &loan.event_behaviours, on)?
-                .rows
-                .iter()
-                .map(|row| row.subsidised)
-                .sum::<Money>();
+        let subsidy_after = |events: &[Event]| {
+            let state = LoanLifecycle::fold_with_behaviours(&unbounded, events, &loan.event_behaviours, on)?;
+            Ok::<Money, LoanStatus>(state.rows.iter().map(|row| row.subsidised).sum())
+        };
+        let mut planned = subsidy_after(&loan.events)?;
+        if self.behaviour.allows_subsidy_of_backdated_plan() {
+            let mut earlier = loan.events.clone();
+            earlier.retain(|event| event.takes_effect_on() <= on);
+            if earlier.len() < loan.events.len() {
+                planned = planned.max(subsidy_after(&earlier)?);
+            }
+        }
         Ok(planned.min(self.subsidy_available(loan, cap)).max(allowance))
     }
 
