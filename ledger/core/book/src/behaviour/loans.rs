@@ -114,6 +114,8 @@ rules! {
     keeps_past_days_when_drawing since SIXTH;
     /// A backdated draw or rescheduling gets the subsidy that its plan needed then, even if later events need less.
     allows_subsidy_of_backdated_plan since SIXTH;
+    /// A prepayment that covers only part of the accrued interest keeps the subsidy on that part.
+    subsidises_partly_prepaid_interest since SIXTH;
     /// With interest on the balance, an instalment that has fallen due is never recalculated, and the last one
     /// bills the interest that instalments paid in advance have left unbilled.
     fixes_billed_instalments since SIXTH;

@@ -4,6 +4,7 @@ use super::allocation::{Age, Direction, InAdvance};
 use super::contract::{InterestOn, Prepayment, SettlementDay};
 use super::lifecycle::{Effect, LoanLifecycle};
 use super::money::{Component, Money, Parts};
+use super::rational::{money_to_rational, round_down};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
 use fen_terms::Day;
@@ -616,9 +617,12 @@ impl LoanLifecycle<'_> {
         row.due = paid;
         row.paid = paid;
         if paid.interest == interest {
-            row.due.interest += subsidy;
             row.subsidised = subsidy;
+        } else if keeps_accrued && self.event_behaviour.subsidises_partly_prepaid_interest() {
+            let paid_fraction = money_to_rational(paid.interest) / money_to_rational(interest);
+            row.subsidised = round_down(&(money_to_rational(subsidy) * paid_fraction));
         }
+        row.due.interest += row.subsidised;
         row.level = Level::Principal(paid.principal);
         effect.parts += paid;
         let counts_from = match self.contract.settlement_day {
