@@ -602,6 +602,10 @@ impl LoanLifecycle<'_> {
                 amount
             });
         };
+        if self.allocates_whole_advance_payment() && self.principal_in_advance(on).is_zero() {
+            // No principal is left to prepay, so the schedule does not change.
+            return Ok(self.allocate_payment(amount, on, InAdvance::NextInstalments, effect));
+        }
         let keeps_accrued = self.contract.behaviour.accrues_once_before_prepayment();
         // The interest of earlier periods stays with the instalments.
         let period_accrued = (self.instalment_interest_to(current, on)
