@@ -137,8 +137,9 @@ impl LoanLifecycle<'_> {
 
     /// Returns the subsidy on a row's interest up to a day, given the subsidy already used by earlier rows.
     pub(in crate::loan) fn subsidy_on(&self, interest: Money, rows_before: usize, on: Day) -> Money {
-        // The days after an early settlement bear no interest, so their rates must not change the weighting.
-        match self.rows.get(rows_before).filter(|row| self.is_settled_early && self.has_earlier_rate(row)) {
+        // The days after an early settlement bear no interest, so their rates must not change its subsidy.
+        let is_fixed = |row: &&Row| self.fixed_subsidies.contains_key(&row.key) || self.has_earlier_rate(row);
+        match self.rows.get(rows_before).filter(|_| self.is_settled_early).filter(is_fixed) {
             Some(row) => row.subsidised.min(interest).or_zero(),
             None => self.accrued_subsidy(interest, rows_before, on),
         }
