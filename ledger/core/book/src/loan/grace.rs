@@ -10,7 +10,7 @@ use super::contract::InterestOn;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::rational::{money_to_rational, ratio};
-use super::row::{Level, Row, RowKind};
+use super::row::{Level, RowKind};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
@@ -44,7 +44,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the indices of the earlier rows whose interest is still deferred when an instalment starts.
-    fn rows_deferred_to(&self, index: usize) -> Vec<usize> {
+    pub(super) fn rows_deferred_to(&self, index: usize) -> Vec<usize> {
         let grace = usize::from(self.grace_of_instalments().interest);
         if grace == 0 || !self.event_behaviour.honours_interest_grace() {
             return Vec::new();
@@ -76,15 +76,6 @@ impl LoanLifecycle<'_> {
         self.rows.get(index).map_or(Money::ZERO, |row| row.interest_carried) + self.deferred_interest(index)
     }
 
-    /// Returns the first day whose interest a row bills, including deferred interest.
-    pub(super) fn first_day_of(&self, row: &Row) -> Day {
-        let index = self.rows.iter().position(|other| other.key == row.key).filter(|_| row.span.is_some());
-        let deferred = index.map(|index| self.rows_deferred_to(index)).unwrap_or_default();
-        let first = deferred.into_iter().find(|index| !self.accrues_nothing(*index));
-        let first = first.and_then(|index| self.rows.get(index)).unwrap_or(row);
-        self.accrued_since.get(&first.key).copied().unwrap_or(first.from)
-    }
-
     /// Ends the deferral of interest. The current instalment takes over what was deferred, and the earlier
     /// ones are closed as billed.
     pub(super) fn end_interest_deferral(&mut self, on: Day) {
@@ -94,9 +85,7 @@ impl LoanLifecycle<'_> {
         self.fix_subsidies_before_grace_changes(on);
         if let Some(index) = self.current_instalment_index(on) {
             let deferred = self.deferred_interest(index);
-            let row = self.rows.get(index).filter(|row| self.first_day_of(row) < row.from);
-            let since = row.map(|row| (row.key, self.first_day_of(row)));
-            self.accrued_since.extend(since);
+            self.keep_deferred_subsidy_fraction(index);
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }

@@ -35,6 +35,7 @@ use super::status::LoanStatus;
 use crate::bank_ids::is_bank_id;
 use crate::behaviour::Behaviour;
 use fen_terms::{Day, Draw, Percent, Rate, Span, Terms};
+use num_rational::BigRational;
 use std::collections::BTreeMap;
 
 /// The effect of one event.
@@ -175,8 +176,8 @@ pub struct LoanLifecycle<'a> {
     pub(super) fixed_subsidies: BTreeMap<u32, Money>,
     /// Whether the subsidy follows the rate of each day instead of the latest rate.
     pub(super) subsidises_by_day: bool,
-    /// The days whose interest was fixed before the rate changed on the same day, with the rate that they bear.
-    pub(super) rates_of_fixed_days: BTreeMap<Day, Rate>,
+    /// The subsidised fraction of each row's `interest_settled`, by row key. See `subsidy/fraction.rs`.
+    pub(super) set_aside_subsidy_fractions: BTreeMap<u32, BigRational>,
     /// The loan's highest days past due while a row's interest was unpaid, by row key. See `suspense.rs`.
     pub(super) interest_marks: BTreeMap<u32, u32>,
     /// The same for a row's penalties.
@@ -191,8 +192,6 @@ pub struct LoanLifecycle<'a> {
     pub(super) sale_price: Option<SalePrice>,
     /// The disbursement fees since the loan was last fully repaid.
     pub(super) fee_schedules: Vec<FeeAmortisation>,
-    /// The first day that a row's `interest_settled` covers, by row key, where its subsidy depends on that.
-    pub(super) accrued_since: BTreeMap<u32, Day>,
     /// Present while the latest events are changes of rate.
     pub(super) plan_before_rate_change: Option<PlanBeforeRateChange>,
     pub(super) next_key: u32,
@@ -267,7 +266,7 @@ impl<'a> LoanLifecycle<'a> {
             changed_periods: Vec::new(),
             fixed_subsidies: BTreeMap::new(),
             subsidises_by_day: false,
-            rates_of_fixed_days: BTreeMap::new(),
+            set_aside_subsidy_fractions: BTreeMap::new(),
             interest_marks: BTreeMap::new(),
             penalty_marks: BTreeMap::new(),
             waived_penalties: Vec::new(),
@@ -275,7 +274,6 @@ impl<'a> LoanLifecycle<'a> {
             concessions: Concessions::default(),
             sale_price: None,
             fee_schedules: Vec::new(),
-            accrued_since: BTreeMap::new(),
             plan_before_rate_change: None,
             next_key: 0,
         }

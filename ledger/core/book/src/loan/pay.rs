@@ -534,11 +534,10 @@ impl LoanLifecycle<'_> {
                 row.due.interest = row.paid.interest + row.waived.interest + unpaid;
             }
         }
-        let was_settled = self.is_settled_early;
-        self.stop_interest_on_settled(on);
-        if !was_settled {
+        if !self.is_settled_early {
             self.fix_settled_subsidy(on);
         }
+        self.stop_interest_on_settled(on);
         self.subsidise();
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
@@ -611,8 +610,13 @@ impl LoanLifecycle<'_> {
         let period_accrued = (self.instalment_interest_to(current, on)
             - self.interest_from_earlier_periods(current))
         .or_zero();
+        let interest = (interest - self.subsidy_of_paid_interest(current, on)).or_zero();
         let interest = if keeps_accrued { interest.min(period_accrued) } else { interest };
-        let subsidy = self.subsidy_on(interest, current, on);
+        let counts_from = match self.contract.settlement_day {
+            SettlementDay::Free | SettlementDay::BearsToNextDueDay => on,
+            SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
+        };
+        let subsidy = self.subsidy_on_prepaid(interest, current, counts_from);
         let interest = interest - subsidy;
         let principal = (amount - interest).or_zero().min(self.principal_in_advance(on));
         let paid = Parts { interest: interest.min(amount), principal, ..Parts::ZERO };
@@ -629,18 +633,12 @@ impl LoanLifecycle<'_> {
         row.due.interest += row.subsidised;
         row.level = Level::Principal(paid.principal);
         effect.parts += paid;
-        let counts_from = match self.contract.settlement_day {
-            SettlementDay::Free | SettlementDay::BearsToNextDueDay => on,
-            SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
-        };
+        self.keep_period_subsidy_fraction(current, counts_from);
         self.movements.push((counts_from, paid.principal));
         if let Some(current) = self.rows.get_mut(current)
             && (keeps_accrued || paid.interest == interest)
         {
             current.from = counts_from.min(current.due_on);
-            if paid.interest == interest {
-                self.accrued_since.remove(&current.key);
-            }
             if keeps_accrued {
                 // The instalment keeps the interest accrued so far that this row does not take over, whether
                 // or not it has been paid.

@@ -130,8 +130,9 @@ impl LoanLifecycle<'_> {
         if !self.is_interest_fixed() || !self.event_behaviour.keeps_past_days_when_drawing() {
             return;
         }
-        let row = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
-        if let Some(row) = row.filter(|row| row.from < on) {
+        let Some(index) = self.current_instalment_index(on) else { return };
+        self.keep_period_subsidy_fraction(index, on);
+        if let Some(row) = self.rows.get_mut(index).filter(|row| row.from < on) {
             let [accrued, total] = [on, row.due_on]
                 .map(|until| accrual::round(self.contract, &prorated_planned_interest(row, until)));
             row.interest_settled += accrued;

@@ -159,8 +159,8 @@ impl LoanLifecycle<'_> {
 
     /// Fixes the interest of an instalment's days before `until`, the day on which accrual restarts.
     pub(super) fn freeze_interest_before(&mut self, index: usize, until: Day, interest: Money) {
+        self.keep_period_subsidy_fraction(index, until);
         let Some(row) = self.rows.get_mut(index) else { return };
-        self.accrued_since.entry(row.key).or_insert(row.from);
         (row.from, row.interest_settled) = (until.min(row.due_on), interest);
     }
 
@@ -260,7 +260,6 @@ impl LoanLifecycle<'_> {
         }
         self.fix_billed_subsidies(on);
         self.keep_interest_of_repaid_balance(on);
-        self.keep_subsidy_rate_of_fixed_day(on);
         self.save_plan_before_rate_change(on);
         self.rates.push((on, rate));
         self.terms.rate = rate;

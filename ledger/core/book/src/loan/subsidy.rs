@@ -6,6 +6,7 @@
 //! written off, net of recoveries. The parties pay through the bank's internal accounts; the control accounts
 //! show what they were billed.
 
+mod fraction;
 mod lifecycle;
 
 use super::money::Money;

@@ -128,8 +128,14 @@ const FIRST_SWARM_SEED: u64 = 10_000_000;
 /// The first seed whose product combines many rare rules.
 const FIRST_RARE_RULES_SEED: u64 = 20_000_000;
 
+/// The first seed whose events all recalculate the same one or two periods.
+const FIRST_DENSE_SEED: u64 = 30_000_000;
+
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
+    if seed >= FIRST_DENSE_SEED {
+        return dense_sequence(seed);
+    }
     if seed < FIRST_RARE_RULES_SEED {
         let (setup, mut steps) = generate_sequence(seed);
         if REFUND_SEEDS.contains(&seed) {
@@ -144,6 +150,29 @@ pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     let candidates = (0..24).map(|_| generate_sequence(first + rng.next() % 2_000_000 * 3 + seed % 3));
     let (setup, _) = candidates.max_by_key(|(setup, _)| count_rare_rules(setup)).unwrap();
     (setup, generate_sequence(first + rng.next() % 2_000_000 * 3).1)
+}
+
+/// Returns events that split, reprice or reopen a period, with only short waits between them. Uniform sequences rarely
+/// put three of them into one period. Every second product has a subsidy.
+fn dense_sequence(seed: u64) -> (Setup, Vec<Step>) {
+    use Kind::{ChangePeriods, ChangeRate, Draw, MoveDueDate, Prepay, RepayAhead, Restructure, Settle};
+    let rng = &mut Rng(seed);
+    let candidate =
+        |rng: &mut Rng| generate_sequence(FIRST_GRACE_SEED + rng.next() % 2_000_000 * 3 + seed % 3);
+    let (mut setup, _) = candidate(rng);
+    while seed.is_multiple_of(2) && setup.example != "consumer-loan" {
+        (setup, _) = candidate(rng);
+    }
+    let kinds = [Settle, Draw, Draw, ChangeRate, ChangeRate, Prepay, RepayAhead, MoveDueDate, ChangePeriods];
+    let kinds = [&kinds[..], &[Restructure, Kind::Wait(1), Kind::Wait(9), Kind::WaitUntilDue]].concat();
+    let mut steps = vec![Step::of(Kind::Wait(rng.choose(&[9, 17, 45])), 0)];
+    while steps.len() < 10 {
+        // A settled loan accepts little else than a draw.
+        let is_settled = steps.last().is_some_and(|step| step.kind == Settle);
+        let kind = if is_settled && rng.one_in(2) { Draw } else { rng.choose(&kinds) };
+        steps.push(Step { kind, ..Step::random(rng) });
+    }
+    (setup, steps)
 }
 
 /// Turns half of the settlements into overpayments, and a third of the events after an overpayment or a write-off

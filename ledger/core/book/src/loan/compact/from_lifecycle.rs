@@ -57,16 +57,15 @@ impl CompactLoanState {
             changed_periods: _,
             fixed_subsidies: _,
             subsidises_by_day: _,
-            rates_of_fixed_days: _,
+            set_aside_subsidy_fractions: _,
             interest_marks: _,
             penalty_marks: _,
             waived_penalties: _,
             owed_at_write_off: _,
             concessions,
-            // The next three are set only with a sale, a fee, or a change of the terms or the rows.
+            // The next three are set only with a sale, a fee, or a change of rate.
             sale_price: _,
             fee_schedules: _,
-            accrued_since: _,
             plan_before_rate_change: _,
             next_key: _,
         } = lifecycle;

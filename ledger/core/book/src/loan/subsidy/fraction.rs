@@ -1,0 +1,152 @@
+//! Calculates which fraction of an instalment's interest is subsidised if its days bear different rates.
+//!
+//! An instalment's interest has up to three parts: what earlier periods deferred to it, what an event set aside in
+//! `interest_settled`, and what accrues from its first accrual day. The days of the second part are no longer known, so
+//! **an event that sets interest aside records its fraction first**.
+
+use super::Subsidy;
+use crate::loan::accrual::interest_factor;
+use crate::loan::contract::SettlementDay;
+use crate::loan::lifecycle::LoanLifecycle;
+use crate::loan::rational::money_to_rational;
+use crate::loan::row::Row;
+use fen_terms::{Day, Rate};
+use num_rational::BigRational;
+use num_traits::{Signed, Zero};
+
+/// Exact interest and the subsidy on it.
+#[derive(Default)]
+struct SubsidisedInterest {
+    interest: BigRational,
+    subsidy: BigRational,
+}
+
+impl SubsidisedInterest {
+    fn add(&mut self, interest: BigRational, fraction: &BigRational) {
+        self.subsidy += &interest * fraction;
+        self.interest += interest;
+    }
+
+    fn fraction(self) -> Option<BigRational> {
+        self.interest.is_positive().then(|| self.subsidy / self.interest)
+    }
+}
+
+impl LoanLifecycle<'_> {
+    /// Returns the subsidised fraction of interest at the latest rate.
+    pub(super) fn latest_subsidy_fraction(&self) -> BigRational {
+        self.subsidy_fraction_at(self.terms.rate)
+    }
+
+    fn subsidy_fraction_at(&self, rate: Rate) -> BigRational {
+        let of =
+            |subsidy: Subsidy| subsidy.subsidised_fraction(rate, self.contract.terms.day_count.year_days());
+        self.contract.subsidy.map_or_else(BigRational::zero, of)
+    }
+
+    /// Returns whether some of a row's interest can be subsidised at another rate than the latest.
+    pub(super) fn has_earlier_rate(&self, index: usize) -> bool {
+        let has_earlier_rate = |row: &Row| {
+            self.set_aside_subsidy_fractions.contains_key(&row.key)
+                || self.rates.iter().any(|(on, _)| *on > row.from)
+        };
+        let mut rows = self.rows_deferred_to(index).into_iter().chain([index]);
+        self.subsidises_by_day
+            && self.rows.get(index).is_some_and(|row| row.span.is_some())
+            && rows.any(|index| self.rows.get(index).is_some_and(has_earlier_rate))
+    }
+
+    /// Returns the subsidised fraction of the interest that a row bills for the days before `until`.
+    pub(super) fn subsidy_fraction_until(&self, index: usize, until: Day) -> BigRational {
+        if !self.has_earlier_rate(index) {
+            return self.latest_subsidy_fraction();
+        }
+        let mut sum = self.deferred_subsidised_interest(index);
+        self.add_period_interest(&mut sum, index, until, self.terms.rate);
+        sum.fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
+    }
+
+    /// Like [`Self::subsidy_fraction_until`], without the interest that earlier periods deferred.
+    pub(super) fn period_subsidy_fraction(&self, index: usize, until: Day) -> BigRational {
+        let mut sum = SubsidisedInterest::default();
+        if self.has_earlier_rate(index) {
+            self.add_period_interest(&mut sum, index, until, self.terms.rate);
+        }
+        sum.fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
+    }
+
+    /// Returns the first day for which a settlement on a date charges a row no interest.
+    pub(super) fn settlement_end(&self, index: usize, on: Day) -> Day {
+        let started = self.rows.get(index).filter(|row| on > row.from);
+        match self.contract.settlement_day {
+            SettlementDay::Free => on,
+            SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
+            SettlementDay::BearsToNextDueDay => started.map_or(on, |row| row.due_on),
+        }
+    }
+
+    fn deferred_subsidised_interest(&self, index: usize) -> SubsidisedInterest {
+        let mut sum = SubsidisedInterest::default();
+        for earlier in self.rows_deferred_to(index) {
+            let Some(row) = self.rows.get(earlier) else { continue };
+            // A new rate applies to the flat interest of every period that has not ended.
+            let flat_rate = self.rate_on(row.due_on.plus_days(-1).unwrap_or(row.due_on));
+            self.add_period_interest(&mut sum, earlier, row.due_on, flat_rate);
+        }
+        sum
+    }
+
+    /// Adds the interest of a row's own period, on the scheduled principal. Fixed interest has a single rate.
+    fn add_period_interest(&self, sum: &mut SubsidisedInterest, index: usize, until: Day, fixed_rate: Rate) {
+        let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else { return };
+        let set_aside = money_to_rational(row.interest_settled.or_zero());
+        sum.add(set_aside.clone(), &self.set_aside_subsidy_fraction(row));
+        let until = until.min(row.due_on);
+        let Some(span) = row.span.as_ref().filter(|_| row.from < until) else { return };
+        if self.is_interest_fixed() {
+            let accrued = self.exact_interest_until(index, until, None).to_rational() - set_aside;
+            sum.add(accrued, &self.subsidy_fraction_at(fixed_rate));
+            return;
+        }
+        for (from, to) in self.constant_balance_intervals(row.from, until, None) {
+            let (principal, rate) = (self.accruing_balance_on(from, None).or_zero(), self.rate_on(from));
+            let accrued = money_to_rational(principal) * interest_factor(self.contract, rate, span, from, to);
+            sum.add(accrued, &self.subsidy_fraction_at(rate));
+        }
+    }
+
+    fn set_aside_subsidy_fraction(&self, row: &Row) -> BigRational {
+        let recorded = self.set_aside_subsidy_fractions.get(&row.key).cloned();
+        recorded.unwrap_or_else(|| self.latest_subsidy_fraction())
+    }
+
+    /// Records the fraction of the interest that was set aside at a single rate, before that rate changes.
+    pub(super) fn keep_fractions_at_latest_rate(&mut self, on: Day) {
+        let settled = self.current_instalment_index(on).filter(|_| self.is_settled_early);
+        let latest = self.latest_subsidy_fraction();
+        for (index, row) in self.rows.iter().enumerate() {
+            if row.interest_settled.is_positive() || Some(index) == settled {
+                self.set_aside_subsidy_fractions.entry(row.key).or_insert_with(|| latest.clone());
+            }
+        }
+    }
+
+    /// Records the fraction of a period's interest before `until`, which is about to be set aside.
+    pub(in crate::loan) fn keep_period_subsidy_fraction(&mut self, index: usize, until: Day) {
+        // The settlement has recorded the fraction of what it charged.
+        if self.subsidises_by_day && !self.is_settled_early {
+            self.keep_subsidy_fraction(index, self.period_subsidy_fraction(index, until));
+        }
+    }
+
+    /// Records the fraction of a row's set-aside interest together with the deferred interest that is about to join it.
+    pub(in crate::loan) fn keep_deferred_subsidy_fraction(&mut self, index: usize) {
+        if let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day && !self.is_settled_early) {
+            self.keep_subsidy_fraction(index, self.subsidy_fraction_until(index, row.from));
+        }
+    }
+
+    fn keep_subsidy_fraction(&mut self, index: usize, fraction: BigRational) {
+        self.set_aside_subsidy_fractions.extend(self.rows.get(index).map(|row| (row.key, fraction)));
+    }
+}
