@@ -109,8 +109,7 @@ impl LoanLifecycle<'_> {
     /// Applies interest that was paid for future days to the principal, and then to the other amounts due, because
     /// those days will never be billed.
     fn apply_unearned_interest(&mut self, on: Day) {
-        if !self.event_behaviour.writes_off_amount_owed() || self.contract.interest_on != InterestOn::Schedule
-        {
+        if !self.event_behaviour.writes_off_amount_owed() {
             return;
         }
         let due = self.rows.iter().filter(|row| row.due_on <= on);

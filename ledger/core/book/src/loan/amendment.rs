@@ -27,7 +27,10 @@ impl LoanLifecycle<'_> {
         if !advance.keys().all(|key| self.rows.iter().any(|row| row.key == key)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
-        let rest = self.restore_advance_payments(&advance, effect);
+        let mut rest = self.restore_advance_payments(&advance, effect);
+        if advance.keys().next().is_some() {
+            rest += self.settle_if_covered_by_advance(effect);
+        }
         self.add_overpaid(rest, on);
         let after = self.due_dates();
         let is_deferred = after > before || after.last() > before.last();

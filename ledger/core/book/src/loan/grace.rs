@@ -36,6 +36,11 @@ impl LoanLifecycle<'_> {
                 && self.instalments().nth(ordinal.saturating_add(1)).is_none())
     }
 
+    /// Returns whether the row with this index accrues interest that a later instalment bills.
+    pub(super) fn is_deferring(&self, index: usize) -> bool {
+        self.event_behaviour.honours_interest_grace() && self.defers_interest(self.ordinal_of(index))
+    }
+
     /// Returns whether the row with this index accrues nothing between its due dates.
     pub(super) fn accrues_nothing(&self, index: usize) -> bool {
         self.terms.grace.interest_free > 0

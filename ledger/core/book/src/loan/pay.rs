@@ -7,6 +7,7 @@ use super::money::{Component, Money, Parts};
 use super::rational::{money_to_rational, round_down};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
+use super::subsidy::ChargedDays;
 use fen_terms::Day;
 
 /// The rows and components that one allocation pass pays.
@@ -443,11 +444,26 @@ impl LoanLifecycle<'_> {
     fn settlement_interest(&self, on: Day) -> (Option<usize>, Money) {
         let (current, to_date) = self.interest_to_date(on);
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
-        let started =
-            current.and_then(|index| self.rows.get(index)).filter(|row| charges_full_period && on > row.from);
-        let for_period =
-            started.map(|row| (row.due.interest - row.paid.interest - row.waived.interest).or_zero());
+        let for_period = current.filter(|_| charges_full_period).and_then(|index| {
+            let row = self.rows.get(index).filter(|row| on > row.from)?;
+            // With interest on the balance, the instalment that bills deferred interest also holds its payments.
+            let is_paid_later = self.contract.interest_on == InterestOn::Balance && self.is_deferring(index);
+            let paid = if is_paid_later { self.interest_paid_from(index) } else { row.paid.interest };
+            Some((self.whole_period_interest(index) - paid - row.waived.interest).or_zero())
+        });
         (current, for_period.unwrap_or(to_date))
+    }
+
+    /// Returns an instalment's interest up to its due date, including what it defers to a later one.
+    fn whole_period_interest(&self, index: usize) -> Money {
+        let Some(row) = self.rows.get(index) else { return Money::ZERO };
+        if !self.is_deferring(index) {
+            return row.due.interest;
+        }
+        let as_of = self.actual_balance_cutoff().map(|day| self.repricing_cutoff(day));
+        let mut exact = self.exact_interest_until(index, row.due_on, as_of);
+        exact.add_exact(self.deferred_interest(index).into());
+        exact.round(self.contract) + row.interest_carried
     }
 
     /// Applies a prepayment. Amounts due are paid first. Depending on the product, the rest pays instalments
@@ -505,6 +521,7 @@ impl LoanLifecycle<'_> {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
         }
+        self.bill_deferred_period(on);
         self.end_interest_deferral(on);
         for (key, refund) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
@@ -526,6 +543,7 @@ impl LoanLifecycle<'_> {
         let is_fixed =
             self.is_interest_fixed() && self.contract.behaviour.stops_fixed_interest_at_settlement();
         if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
+            self.bill_settlement_day(on);
             return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
         }
         for (row_index, row) in self.rows.iter_mut().enumerate() {
@@ -542,8 +560,41 @@ impl LoanLifecycle<'_> {
         self.allocate_payment(amount, on, InAdvance::NextInstalments, effect)
     }
 
-    /// Treats a loan as settled early if advance payments have repaid it and no future interest was due, as at a rate of
-    /// zero. A change of its terms would otherwise charge interest on the repaid instalments.
+    /// Bills the current period's deferred interest, if a settlement charges the whole period.
+    fn bill_deferred_period(&mut self, on: Day) {
+        let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
+        let Some(index) = self.current_instalment_index(on).filter(|_| charges_full_period) else { return };
+        let interest = self.whole_period_interest(index);
+        if let Some(row) = self.rows.get_mut(index) {
+            row.due.interest = row.due.interest.max(interest);
+        }
+    }
+
+    /// Reopens the current instalment for the settlement day's interest, if it is paid up and cannot carry interest
+    /// forward. A later instalment would otherwise collect what this one bills again.
+    fn bill_settlement_day(&mut self, on: Day) {
+        let carries =
+            |row: &Row| matches!(row.level, Level::Total(_)) && row.principal_scheduled_paid().is_positive();
+        let current = self.current_instalment_index(on).and_then(|index| self.rows.get(index));
+        if let Some(row) = current.filter(|row| row.is_settled() && !carries(row))
+            && self.event_behaviour.keeps_settlement_final()
+            && self.charged_off.is_none()
+        {
+            self.bill_in_advance(row.key, Component::Interest, on);
+        }
+    }
+
+    /// Settles a loan whose advance payments cover the payoff amount after a change of terms, as they would have if
+    /// they had followed it. Returns the excess.
+    pub(super) fn settle_if_covered_by_advance(&mut self, effect: &mut Effect) -> Money {
+        let is_covered = self.event_behaviour.reallocates_advance_payments()
+            && !self.is_settled_early
+            && self.is_settled_by(Money::ZERO, effect.on);
+        if is_covered { self.settle(Money::ZERO, effect.on, effect) } else { Money::ZERO }
+    }
+
+    /// Treats a loan as settled early if advance payments have repaid it and a settlement would have saved nothing, as
+    /// at a rate of zero. A change of its terms would otherwise charge interest on the repaid instalments.
     pub(super) fn settle_if_fully_repaid(&mut self, on: Day) {
         let mut future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
         let is_repaid = self.event_behaviour.keeps_settlement_final()
@@ -551,8 +602,10 @@ impl LoanLifecycle<'_> {
             && !self.is_settled_early
             && self.current_instalment_index(on).is_some()
             && self.outstanding().principal.is_zero()
-            && future.all(|row| row.due.interest.is_zero());
+            && (future.all(|row| row.due.interest.is_zero())
+                || (self.outstanding().total().is_zero() && self.unearned_interest_paid(on).is_zero()));
         if is_repaid {
+            self.fix_settled_subsidy(on);
             self.stop_interest_on_settled(on);
         }
     }
@@ -633,7 +686,7 @@ impl LoanLifecycle<'_> {
         row.due.interest += row.subsidised;
         row.level = Level::Principal(paid.principal);
         effect.parts += paid;
-        self.keep_period_subsidy_fraction(current, counts_from);
+        self.keep_period_subsidy_fraction(current, ChargedDays::Before(counts_from));
         self.movements.push((counts_from, paid.principal));
         if let Some(current) = self.rows.get_mut(current)
             && (keeps_accrued || paid.interest == interest)

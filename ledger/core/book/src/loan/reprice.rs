@@ -9,6 +9,7 @@ use super::money::Money;
 use super::owed::{self, LoanBalanceByDay};
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
+use super::subsidy::ChargedDays;
 use crate::behaviour::Behaviour;
 use fen_terms::{
     Amortisation, Day, Draw, Instalment, LaterDraws, Rate, Span, Terms, Timing, schedule, spans,
@@ -51,6 +52,7 @@ impl LoanLifecycle<'_> {
         let first_affected = past.saturating_sub(self.schedule_start().instalments);
         let offset = self.instalments_before_bullet();
         let current = self.first_due_after(on);
+        let has_no_period = !starts_schedule && self.current_instalment_index(on).is_none();
         let deferred_before = self.planned_interest_of_billing_row(current);
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
@@ -63,6 +65,9 @@ impl LoanLifecycle<'_> {
         self.add_down_payments(&before, &after);
         self.sort_rows();
         self.assign_spans(self.first_due_after(on))?;
+        if has_no_period {
+            self.start_restored_period(on);
+        }
         self.spread_deferred_interest(
             current,
             self.planned_interest_of_billing_row(current) - deferred_before,
@@ -80,6 +85,15 @@ impl LoanLifecycle<'_> {
             self.recalculate_instalments(0, Some(on));
         }
         Ok(())
+    }
+
+    /// Starts the current period on the day of a draw that has restored it. The prepayment that removed it has charged
+    /// the earlier days.
+    fn start_restored_period(&mut self, on: Day) {
+        let current = self.current_instalment_index(on).and_then(|index| self.rows.get_mut(index));
+        if let Some(row) = current.filter(|_| self.event_behaviour.keeps_past_days_when_drawing()) {
+            (row.from, row.planned_from) = (row.from.max(on), row.planned_from.max(on));
+        }
     }
 
     /// Prepares the current period of a settled loan for a draw. The days before the draw keep the interest
@@ -131,7 +145,7 @@ impl LoanLifecycle<'_> {
             return;
         }
         let Some(index) = self.current_instalment_index(on) else { return };
-        self.keep_period_subsidy_fraction(index, on);
+        self.keep_period_subsidy_fraction(index, ChargedDays::Before(on));
         if let Some(row) = self.rows.get_mut(index).filter(|row| row.from < on) {
             let [accrued, total] = [on, row.due_on]
                 .map(|until| accrual::round(self.contract, &prorated_planned_interest(row, until)));
@@ -155,7 +169,8 @@ impl LoanLifecycle<'_> {
         let last_due =
             self.instalments().filter_map(|index| self.rows.get(index)).map(|row| row.due_on).max();
         matches!(self.contract.terms.timing, Timing::Regular { .. })
-            && last_due.is_some_and(|last| last <= on)
+            // A prepayment of all principal can have removed every instalment.
+            && last_due.map_or(self.event_behaviour.keeps_past_days_when_drawing(), |last| last <= on)
     }
 
     /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.

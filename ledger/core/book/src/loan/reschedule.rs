@@ -12,6 +12,7 @@ use super::money::{Money, Parts};
 use super::reprice::level_of;
 use super::row::{Level, Row, RowKind};
 use super::status::LoanStatus;
+use super::subsidy::ChargedDays;
 use fen_terms::{
     Accrual, Amortisation, Day, FlatBase, Instalment, InterestMethod, Percent, Period, Rate, Terms, Timing,
     spans,
@@ -159,7 +160,11 @@ impl LoanLifecycle<'_> {
 
     /// Fixes the interest of an instalment's days before `until`, the day on which accrual restarts.
     pub(super) fn freeze_interest_before(&mut self, index: usize, until: Day, interest: Money) {
-        self.keep_period_subsidy_fraction(index, until);
+        let is_due = self.rows.get(index).is_some_and(|row| row.due_on <= self.penalties_accrued_to);
+        self.keep_period_subsidy_fraction(
+            index,
+            if is_due { ChargedDays::All } else { ChargedDays::Before(until) },
+        );
         let Some(row) = self.rows.get_mut(index) else { return };
         (row.from, row.interest_settled) = (until.min(row.due_on), interest);
     }

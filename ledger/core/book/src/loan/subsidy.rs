@@ -11,7 +11,7 @@ mod lifecycle;
 
 use super::money::Money;
 use super::rational::share_of;
-use fen_terms::{Percent, Rate, RateBasis};
+use fen_terms::{Day, Percent, Rate, RateBasis};
 use num_rational::BigRational;
 
 /// A share of interest that a third party pays.
@@ -36,6 +36,15 @@ pub struct Compensation {
     pub share: Percent,
     /// The cap per loan; `None` for no cap.
     pub loan_max: Option<Money>,
+}
+
+/// The days of a period for which interest is charged.
+#[derive(Clone, Copy)]
+pub(super) enum ChargedDays {
+    /// The whole period, on the scheduled principal.
+    All,
+    /// The days before this one. Principal that was paid in advance bears no interest.
+    Before(Day),
 }
 
 impl Subsidy {

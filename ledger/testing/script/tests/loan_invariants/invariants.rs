@@ -83,8 +83,12 @@ impl Transition<'_> {
         self.product.terms.interest == Some(InterestMethod::Flat)
     }
 
-    /// Returns an upper bound on the interest that a settlement charges for the settlement day itself.
+    /// Returns an upper bound on the interest that a settlement charges for the settlement day itself, or for the whole
+    /// period if the product charges that.
     pub(crate) fn settlement_day_interest(&self) -> i128 {
+        if self.product.settlement_day == SettlementDay::BearsToNextDueDay {
+            return period_interest_max(&self.before.view).max(period_interest_max(&self.after.view));
+        }
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
         // A documented limitation: deferred flat interest of an older loan accrues in the period that bills it.
         let contract = &self.after.loan.contract;
@@ -104,6 +108,15 @@ impl Transition<'_> {
         };
         if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
     }
+}
+
+/// Returns an upper bound on the interest of the current period.
+fn period_interest_max(view: &LoanView) -> i128 {
+    let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
+    let of = |row: &Row| {
+        interest(view, view.drawn, row.from.days_until(row.due_on) + 3).max(row.due.interest.get())
+    };
+    current.map_or(0, of)
 }
 
 /// Returns the simple interest on an amount at the loan's rate, with 360 days in a year.
@@ -258,7 +271,8 @@ fn past_days_are_charged_once(step: &Transition<'_>) -> Check {
     // A documented limitation: once a bullet loan accrues daily, a settlement follows the actual principal.
     let is_prepaid_bullet =
         step.product.terms.amortisation == Some(Amortisation::Bullet) && is_paid_ahead(before);
-    if step.is_any_op_today(&["reschedule"]) && is_prepaid_bullet {
+    let charges_period = step.product.settlement_day == SettlementDay::BearsToNextDueDay;
+    if step.is_any_op_today(&["reschedule"]) && is_prepaid_bullet && !charges_period {
         require!(change <= ROUNDING_TOLERANCE, "the settlement amount rose by {change}");
     } else if step.is_any_op_today(&["reschedule"]) {
         let is_by_period = step.product.terms.accrual == Some(Accrual::PerPeriod);

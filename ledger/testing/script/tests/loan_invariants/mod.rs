@@ -6,7 +6,8 @@
 //! seeds from 2,000,000 also long deferrals and weekly loans, and seeds from 3,000,000 also grace periods,
 //! instalment fees, late fees and more events on due dates. Seeds from 7,000,000 add refunds and partial recoveries.
 //! Seeds from 10,000,000 instead draw their events from four kinds, and seeds from 20,000,000 use products that combine
-//! many rare rules. Seeds from 30,000,000 combine the events that recalculate a period within one or two periods.
+//! many rare rules. Seeds from 30,000,000 combine the events that recalculate a period within one or two periods,
+//! and seeds from 40,000,000 add the other kinds, a low subsidy cap and interest to the next due date.
 //! `FEN_LOAN_TRACE=1` prints the loan after each step.
 
 mod advance;
@@ -250,6 +251,13 @@ fn invariants_hold_after_random_events() {
     assert_eq!(failures, 0, "failures among the seeds {seeds:?}");
 }
 
+#[test]
+fn invariants_hold_after_many_events_in_one_period() {
+    for seed in 39_999_980..40_000_020 {
+        assert_eq!(random_failure(seed), None, "seed {seed}");
+    }
+}
+
 /// Sequences that once failed.
 #[test]
 fn invariants_hold_for_regression_seeds() {
@@ -266,7 +274,9 @@ fn invariants_hold_for_regression_seeds() {
         4_328_024, 4_330_390, 4_515_013, 4_540_064, 4_612_842, 5_014_265, 5_452_322, 5_455_887, 5_504_934,
         5_536_305, 5_605_378, 5_694_594, 5_208_332, 5_236_464, 5_286_194, 20_012_592, 5_797_987, 5_803_786,
         5_804_284, 5_957_302, 6_003_771, 7_010_376, 7_046_688, 7_051_007, 7_091_548, 7_128_897, 7_135_537,
-        7_142_951, 7_184_443, 7_223_383, 7_583_797, 20_104_237,
+        7_142_951, 7_184_443, 7_223_383, 7_583_797, 20_104_237, 30_000_074, 30_000_629, 30_001_375,
+        30_005_400, 30_005_441, 30_006_860, 30_006_884, 40_000_005, 40_000_016, 40_004_898, 40_007_293,
+        40_009_141, 40_013_489, 40_024_457, 40_029_643,
     ] {
         assert_eq!(random_failure(seed), None, "seed {seed}");
     }

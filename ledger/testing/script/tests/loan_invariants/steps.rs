@@ -131,6 +131,9 @@ const FIRST_RARE_RULES_SEED: u64 = 20_000_000;
 /// The first seed whose events all recalculate the same one or two periods.
 const FIRST_DENSE_SEED: u64 = 30_000_000;
 
+/// The first dense seed that also uses every other kind, a subsidy cap that is reached, and interest to the next due date.
+const FIRST_MIXED_DENSE_SEED: u64 = 40_000_000;
+
 /// Returns the product and the ten steps of a seed.
 pub(crate) fn random_sequence(seed: u64) -> (Setup, Vec<Step>) {
     if seed >= FIRST_DENSE_SEED {
@@ -172,7 +175,33 @@ fn dense_sequence(seed: u64) -> (Setup, Vec<Step>) {
         let kind = if is_settled && rng.one_in(2) { Draw } else { rng.choose(&kinds) };
         steps.push(Step { kind, ..Step::random(rng) });
     }
+    if seed >= FIRST_MIXED_DENSE_SEED {
+        mix_in_other_kinds(&mut steps, rng);
+        add_rare_contract_terms(&mut setup, rng);
+    }
     (setup, steps)
+}
+
+/// Replaces a third of the events with two other kinds.
+fn mix_in_other_kinds(steps: &mut [Step], rng: &mut Rng) {
+    let others = [Kind::Wait(45), Kind::MoveToToday, Kind::ChargeLater, Kind::Overpay, Kind::Refund];
+    let all = [&KINDS[..], &others].concat();
+    let kinds = [(); 2].map(|()| rng.choose(&all));
+    for step in steps.iter_mut().skip(1) {
+        step.kind = if rng.one_in(3) { rng.choose(&kinds) } else { step.kind };
+    }
+}
+
+fn add_rare_contract_terms(setup: &mut Setup, rng: &mut Rng) {
+    if setup.example == "consumer-loan" && rng.one_in(3) {
+        setup.overrides.extend(options(&[("subsidy.per_borrower", rng.choose(&["50.00", "150.00"]))]));
+    }
+    if rng.one_in(8) {
+        setup.overrides.extend(options(&[
+            ("settlement_day_bears_interest", "none"),
+            ("settlement_bears_interest_to", "next_due_day"),
+        ]));
+    }
 }
 
 /// Turns half of the settlements into overpayments, and a third of the events after an overpayment or a write-off

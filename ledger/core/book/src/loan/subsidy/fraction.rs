@@ -4,7 +4,7 @@
 //! `interest_settled`, and what accrues from its first accrual day. The days of the second part are no longer known, so
 //! **an event that sets interest aside records its fraction first**.
 
-use super::Subsidy;
+use super::{ChargedDays, Subsidy};
 use crate::loan::accrual::interest_factor;
 use crate::loan::contract::SettlementDay;
 use crate::loan::lifecycle::LoanLifecycle;
@@ -56,32 +56,32 @@ impl LoanLifecycle<'_> {
             && rows.any(|index| self.rows.get(index).is_some_and(has_earlier_rate))
     }
 
-    /// Returns the subsidised fraction of the interest that a row bills for the days before `until`.
-    pub(super) fn subsidy_fraction_until(&self, index: usize, until: Day) -> BigRational {
+    /// Returns the subsidised fraction of the interest that a row bills for these days.
+    pub(super) fn subsidy_fraction(&self, index: usize, days: ChargedDays) -> BigRational {
         if !self.has_earlier_rate(index) {
             return self.latest_subsidy_fraction();
         }
         let mut sum = self.deferred_subsidised_interest(index);
-        self.add_period_interest(&mut sum, index, until, self.terms.rate);
+        self.add_period_interest(&mut sum, index, days, self.terms.rate);
         sum.fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
-    /// Like [`Self::subsidy_fraction_until`], without the interest that earlier periods deferred.
-    pub(super) fn period_subsidy_fraction(&self, index: usize, until: Day) -> BigRational {
+    /// Like [`Self::subsidy_fraction`], without the interest that earlier periods deferred.
+    pub(super) fn period_subsidy_fraction(&self, index: usize, days: ChargedDays) -> BigRational {
         let mut sum = SubsidisedInterest::default();
         if self.has_earlier_rate(index) {
-            self.add_period_interest(&mut sum, index, until, self.terms.rate);
+            self.add_period_interest(&mut sum, index, days, self.terms.rate);
         }
         sum.fraction().unwrap_or_else(|| self.latest_subsidy_fraction())
     }
 
-    /// Returns the first day for which a settlement on a date charges a row no interest.
-    pub(super) fn settlement_end(&self, index: usize, on: Day) -> Day {
-        let started = self.rows.get(index).filter(|row| on > row.from);
+    /// Returns the days of a row that a settlement on a date charges.
+    pub(super) fn days_charged_by_settlement(&self, index: usize, on: Day) -> ChargedDays {
+        let has_started = self.rows.get(index).is_some_and(|row| on > row.from);
         match self.contract.settlement_day {
-            SettlementDay::Free => on,
-            SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
-            SettlementDay::BearsToNextDueDay => started.map_or(on, |row| row.due_on),
+            SettlementDay::BearsToNextDueDay if has_started => ChargedDays::All,
+            SettlementDay::Free | SettlementDay::BearsToNextDueDay => ChargedDays::Before(on),
+            SettlementDay::BearsInterest => ChargedDays::Before(on.plus_days(1).unwrap_or(on)),
         }
     }
 
@@ -91,25 +91,34 @@ impl LoanLifecycle<'_> {
             let Some(row) = self.rows.get(earlier) else { continue };
             // A new rate applies to the flat interest of every period that has not ended.
             let flat_rate = self.rate_on(row.due_on.plus_days(-1).unwrap_or(row.due_on));
-            self.add_period_interest(&mut sum, earlier, row.due_on, flat_rate);
+            self.add_period_interest(&mut sum, earlier, ChargedDays::All, flat_rate);
         }
         sum
     }
 
-    /// Adds the interest of a row's own period, on the scheduled principal. Fixed interest has a single rate.
-    fn add_period_interest(&self, sum: &mut SubsidisedInterest, index: usize, until: Day, fixed_rate: Rate) {
+    /// Adds the interest of a row's own period. Fixed interest has a single rate.
+    fn add_period_interest(
+        &self,
+        sum: &mut SubsidisedInterest,
+        index: usize,
+        days: ChargedDays,
+        fixed_rate: Rate,
+    ) {
         let Some(row) = self.rows.get(index).filter(|_| !self.accrues_nothing(index)) else { return };
         let set_aside = money_to_rational(row.interest_settled.or_zero());
         sum.add(set_aside.clone(), &self.set_aside_subsidy_fraction(row));
-        let until = until.min(row.due_on);
+        let (until, as_of) = match days {
+            ChargedDays::All => (row.due_on, None),
+            ChargedDays::Before(day) => (day.min(row.due_on), Some(day)),
+        };
         let Some(span) = row.span.as_ref().filter(|_| row.from < until) else { return };
         if self.is_interest_fixed() {
             let accrued = self.exact_interest_until(index, until, None).to_rational() - set_aside;
             sum.add(accrued, &self.subsidy_fraction_at(fixed_rate));
             return;
         }
-        for (from, to) in self.constant_balance_intervals(row.from, until, None) {
-            let (principal, rate) = (self.accruing_balance_on(from, None).or_zero(), self.rate_on(from));
+        for (from, to) in self.constant_balance_intervals(row.from, until, as_of) {
+            let (principal, rate) = (self.accruing_balance_on(from, as_of).or_zero(), self.rate_on(from));
             let accrued = money_to_rational(principal) * interest_factor(self.contract, rate, span, from, to);
             sum.add(accrued, &self.subsidy_fraction_at(rate));
         }
@@ -131,18 +140,18 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Records the fraction of a period's interest before `until`, which is about to be set aside.
-    pub(in crate::loan) fn keep_period_subsidy_fraction(&mut self, index: usize, until: Day) {
+    /// Records the fraction of a period's interest for these days, which is about to be set aside.
+    pub(in crate::loan) fn keep_period_subsidy_fraction(&mut self, index: usize, days: ChargedDays) {
         // The settlement has recorded the fraction of what it charged.
         if self.subsidises_by_day && !self.is_settled_early {
-            self.keep_subsidy_fraction(index, self.period_subsidy_fraction(index, until));
+            self.keep_subsidy_fraction(index, self.period_subsidy_fraction(index, days));
         }
     }
 
     /// Records the fraction of a row's set-aside interest together with the deferred interest that is about to join it.
     pub(in crate::loan) fn keep_deferred_subsidy_fraction(&mut self, index: usize) {
         if let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day && !self.is_settled_early) {
-            self.keep_subsidy_fraction(index, self.subsidy_fraction_until(index, row.from));
+            self.keep_subsidy_fraction(index, self.subsidy_fraction(index, ChargedDays::Before(row.from)));
         }
     }
 

@@ -1,5 +1,6 @@
 //! Calculates the subsidised part of a loan's interest.
 
+use super::ChargedDays;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
 use crate::loan::rational::{money_to_rational, round_down};
@@ -18,14 +19,21 @@ impl LoanLifecycle<'_> {
         let planned = |(index, row): (usize, &Row)| match self.fixed_subsidies.get(&row.key) {
             Some(fixed) => *fixed,
             None if self.has_earlier_rate(index) => {
-                subsidised_part(row.due.interest, &self.subsidy_fraction_until(index, row.due_on))
+                subsidised_part(row.due.interest, &self.subsidy_fraction(index, ChargedDays::All))
             }
             None => subsidised_part(row.due.interest, &latest),
         };
         let mut planned: Vec<(usize, Money)> =
             self.rows.iter().enumerate().map(planned).enumerate().collect();
         planned.sort_by_key(|(index, _)| {
-            self.rows.get(*index).map(|row| (row.due_on, !self.uses_subsidy_cap_first(row)))
+            let row = self.rows.get(*index)?;
+            // A prepayment keeps its subsidy, so an instalment that is due on the same day gets the rest.
+            let is_final = row.kind == RowKind::Prepayment && self.posting_behaviour.keeps_past_subsidy();
+            Some(if self.uses_subsidy_cap_first(row) {
+                (row.from, 2)
+            } else {
+                (row.due_on, u8::from(!is_final))
+            })
         });
         let mut remaining_cap = self.contract.subsidy_room;
         for (index, planned) in planned {
@@ -39,8 +47,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns whether a row uses the cap before the instalment that it is due with. Arrears do, because their
-    /// days came first.
+    /// Returns whether a row uses the cap before instalments that are due earlier. Arrears do, because their days
+    /// came first.
     fn uses_subsidy_cap_first(&self, row: &Row) -> bool {
         row.kind == RowKind::Arrears && self.fixed_subsidies.contains_key(&row.key)
     }
@@ -61,7 +69,7 @@ impl LoanLifecycle<'_> {
         let Some(index) = self.current_instalment_index(on) else { return };
         if let Some(row) = self.rows.get(index).filter(|_| self.has_earlier_rate(index)) {
             self.fixed_subsidies.insert(row.key, self.subsidy_on(row.due.interest, index, on));
-            self.keep_period_subsidy_fraction(index, self.settlement_end(index, on));
+            self.keep_period_subsidy_fraction(index, self.days_charged_by_settlement(index, on));
         }
     }
 
@@ -85,13 +93,15 @@ impl LoanLifecycle<'_> {
             return row.subsidised.min(interest).or_zero();
         }
         self.capped_subsidy(interest, rows_before, || {
-            self.subsidy_fraction_until(rows_before, self.settlement_end(rows_before, on))
+            self.subsidy_fraction(rows_before, self.days_charged_by_settlement(rows_before, on))
         })
     }
 
     /// Returns the subsidy on interest of a row's own period before `until`, which a prepayment takes over.
     pub(in crate::loan) fn subsidy_on_prepaid(&self, interest: Money, index: usize, until: Day) -> Money {
-        self.capped_subsidy(interest, index, || self.period_subsidy_fraction(index, until))
+        self.capped_subsidy(interest, index, || {
+            self.period_subsidy_fraction(index, ChargedDays::Before(until))
+        })
     }
 
     /// Returns the subsidy that belongs to the interest which the borrower has paid on a row, net of that subsidy.
